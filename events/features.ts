@@ -51,6 +51,7 @@ export const FEATURES = {
   localOnlyNetworks: { since: '1.11.0', title: 'local networks of a site' },
   blockedNetworks: { since: '1.11.0', title: 'the block of a network that has left a site' },
   hubRoutes: { since: '1.11.0', title: "the check of a new branch against the hub's routes" },
+  internetRoutes: { since: '1.11.0', title: "routes for the internet that except the sites' networks" },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

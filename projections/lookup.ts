@@ -57,9 +57,6 @@ export interface Question {
   readonly port?: number | undefined;
 }
 
-const reasonOf = (left: SparedPart | undefined) =>
-  left === undefined ? 'outranked' : left.isSite ? 'excepted' : 'local';
-
 const compare = (a: Candidate, b: Candidate): number =>
   Number(b.here) - Number(a.here) || compareRoutes(a, b);
 
@@ -83,7 +80,7 @@ export function* lookUpRoute(
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks);
-  const declared = declaredAt(views.peers.list(), host, views.sites());
+  const declared = declaredAt(views.peers.list(), host);
   const former = blockOf(views, host, traffic.destination);
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */
@@ -148,7 +145,7 @@ export function* lookUpRoute(
       .map((one) => ({
         route: one.route,
         service: one.service,
-        reason: !one.here ? 'other_host' : (one.misfit ?? reasonOf(localOf(one))),
+        reason: !one.here ? 'other_host' : (one.misfit ?? (localOf(one) ? 'local' : 'outranked')),
       })),
     otherCount: winner ? count - 1 : count,
   };

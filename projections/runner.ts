@@ -3,6 +3,7 @@ import { EventEmitter } from 'eventemitter3';
 import type { PeerId, Position, ServiceId } from '../events/brand.ts';
 import type { Clock } from '../events/clock.ts';
 import type { StoredEvent } from '../events/envelope.ts';
+import { supports } from '../events/features.ts';
 import type { Log } from '../events/log/contract.ts';
 import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
@@ -427,6 +428,7 @@ class Runner implements Projections {
         one.client_networks,
         one.site_id,
         one.is_active_gateway,
+        one.site_id && supports(one.agent_version, 'internetRoutes'),
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
     return JSON.stringify([peers, this.#fold.sites().layout, this.#fold.sites().blocked, rules]);

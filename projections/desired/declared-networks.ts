@@ -3,7 +3,7 @@ import type { PeerId } from '../../events/brand.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { widerNetworks } from '../../events/net/cidr.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
-import type { PeerView, SitesView } from '../views.ts';
+import type { PeerView } from '../views.ts';
 import { type Ends, namedExits } from './relevant.ts';
 
 export interface Declared {
@@ -11,8 +11,6 @@ export interface Declared {
   readonly own: readonly string[];
   /** Those of all other sites. */
   readonly others: readonly string[];
-  /** On a gateway of connected sites: the networks of the other sites. */
-  readonly sites?: readonly string[];
 }
 
 /** The facts of a route's service. */
@@ -27,7 +25,7 @@ export const UNDECLARED: Declared = { own: [], others: [] };
 type Owner = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks'>;
 
 /** A site keeps its networks without a gateway. Any other peer loses them when it leaves. */
-export function declaredAt(peers: readonly Owner[], entry: PeerId, sites?: SitesView): Declared {
+export function declaredAt(peers: readonly Owner[], entry: PeerId): Declared {
   const self = peers.find(({ id }) => id === entry);
   const isOther = ({ id, membership, site_id }: Owner): boolean =>
     site_id === undefined ? membership === 'member' && id !== entry : site_id !== self?.site_id;
@@ -38,10 +36,6 @@ export function declaredAt(peers: readonly Owner[], entry: PeerId, sites?: Sites
     get others() {
       others ??= peers.filter(isOther).flatMap(({ client_networks = [] }) => client_networks);
       return others;
-    },
-    get sites() {
-      if (sites?.layout === undefined || sites.get(self?.site_id) === undefined) return [];
-      return sites.all.flatMap(({ id, networks }) => (id === self?.site_id ? [] : networks));
     },
   };
 }

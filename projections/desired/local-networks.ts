@@ -57,8 +57,6 @@ export interface Covered {
   readonly guarded: readonly LocalPart[];
   /** The entry's client networks in the destination that are not among the `parts`. */
   readonly behind: readonly string[];
-  /** The networks of other sites, if the route leaves them to their own routes. */
-  readonly sites?: readonly string[];
 }
 
 export type Coverage = (route: Prefixes & LocalSettings, terms: Terms) => Covered;
@@ -72,10 +70,6 @@ export const isWide = (destination: string): boolean =>
   destination.includes(':')
     ? prefixLength(destination) < 48
     : prefixLength(destination) <= 8 || PRIVATE.some((range) => isWithin(range, destination));
-
-/** A route for the internet. With a source it would outrank the routes to the other sites. */
-export const leavesSites = ({ source_cidr, dest_cidr }: Prefixes): boolean =>
-  source_cidr !== null && dest_cidr !== null && prefixLength(dest_cidr) === 0;
 
 /**
  * A route covers a local network if its destination is wider, equal or absent. A narrower prefix is intended, and so is an equal
@@ -96,8 +90,7 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
     const destination = destinationOf(route);
     const networks = byPrefix.get(destination)?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
     const ofSite = declaredWithin(declared, destination).filter((cidr) => !isExcepted(route, cidr));
-    const sites = (leavesSites(route) && declared.sites?.filter((cidr) => isWithin(cidr, destination))) || [];
-    if (networks.length + ofSite.length + sites.length === 0) return UNCOVERED;
+    if (networks.length + ofSite.length === 0) return UNCOVERED;
 
     const stated = declared.own.filter((cidr) => cidr.includes(':') === destination.includes(':'));
     const home = stated.length > 0 ? stated : networks.flatMap(({ cidr, is_main }) => (is_main ? cidr : []));
@@ -128,7 +121,7 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
       } else parts.push(whole);
     }
     const behind = ofSite.filter((cidr) => !parts.some((part) => isWithin(cidr, part.cidr)));
-    return { networks, parts, ownParts, guarded, behind, ...(sites.length > 0 && { sites }) };
+    return { networks, parts, ownParts, guarded, behind };
   };
 }
 
@@ -136,16 +129,12 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
 const isAround = (other: string, cidr: string, own: readonly string[]): boolean =>
   own.some((one) => isWithin(cidr, one) && isWithin(one, other));
 
-/** A part without a local network is a client network behind a router, or a network of another site. */
-export type SparedPart = Pick<LocalPart, 'cidr'> & Partial<LocalPart> & { readonly isSite?: true };
+/** A part without a local network is a client network behind a router. */
+export type SparedPart = Pick<LocalPart, 'cidr'> & Partial<LocalPart>;
 
 /** The parts that a route leaves to the next one for every source. No release before 1.10 has routes to sites. */
-export function sparedBy(
-  route: LocalSettings,
-  { parts, behind, sites = [] }: Covered,
-): readonly SparedPart[] {
-  const remote = sites.map((cidr): SparedPart => ({ cidr, isSite: true }));
-  if (route.include_local !== false) return remote;
+export function sparedBy(route: LocalSettings, { parts, behind }: Covered): readonly SparedPart[] {
+  if (route.include_local !== false) return [];
   const { include_site = route.dest_site_id == null } = route;
-  return [...parts, ...(include_site === false ? behind.map((cidr) => ({ cidr })) : []), ...remote];
+  return include_site === false ? [...parts, ...behind.map((cidr) => ({ cidr }))] : parts;
 }

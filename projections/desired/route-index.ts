@@ -2,7 +2,8 @@ import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
-import { matchesOfRoute } from '../sites/matches.ts';
+import { isForInternet } from '../sites/internet.ts';
+import { followsSites, matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
 import { encodeChoice } from './engine-choice.ts';
@@ -52,7 +53,7 @@ export class RouteIndex {
   readonly #local: PeerId;
   /** By `matchKey`. */
   readonly #rows = new Map<string, TableRoute>();
-  /** The routes that name sites, each with the keys of its rows. */
+  /** The routes that follow the sites, each with the keys of its rows. */
   readonly #following = new Map<
     RouteKey,
     { readonly route: RouteView; readonly keys: ReadonlySet<string> }
@@ -113,9 +114,10 @@ export class RouteIndex {
       for (const keys of this.#written.splice(0))
         for (const key of keys) {
           const route = this.#views.routes.get(key);
-          const follows = route !== undefined && namesSites(route);
+          const follows = route !== undefined && followsSites(route);
+          if (follows && !this.#following.has(key)) yield [key, undefined];
           if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
-          yield [key, follows ? undefined : route];
+          if (!follows) yield [key, route];
         }
     }
   }
@@ -130,7 +132,8 @@ export class RouteIndex {
     if (isOurs) this.#following.set(key, { route, keys: new Set(matches.keys()) });
     else this.#following.delete(key);
     for (const old of before?.keys ?? []) if (!matches.has(old)) yield [old, undefined];
-    for (const match of matches) if (before?.route !== route || !this.#rows.has(match[0])) yield match;
+    const isSame = route !== undefined && before?.route === route && !isForInternet(route);
+    for (const match of matches) if (!isSame || !this.#rows.has(match[0])) yield match;
   }
 
   *#followServices(): Generator<Change> {

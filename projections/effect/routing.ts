@@ -3,7 +3,6 @@ import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
-import { leavesSites } from '../desired/local-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { PeerView, RouteView, Views } from '../views.ts';
@@ -62,7 +61,7 @@ export function routingOf(state: RoutingState): Routing {
   const peers = state.peers.list();
   const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
   const [sites, rules] = [state.sites?.(), state.accessRules?.()];
-  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry, sites)]));
+  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry)]));
   const routes = () =>
     state.services
       .list()
@@ -101,18 +100,10 @@ const serviceText = ({
   on_failure,
   use_standby,
   declared,
-  routes,
 }: RoutedService): string =>
-  [
-    service.id,
-    entry.id,
-    exits.map(({ id }) => id),
-    namedExits,
-    on_failure,
-    use_standby,
-    declared.own,
-    routes.some(leavesSites) && declared.sites,
-  ].join(' ');
+  [service.id, entry.id, exits.map(({ id }) => id), namedExits, on_failure, use_standby, declared.own].join(
+    ' ',
+  );
 
 /** Apart from their routes and names. */
 export const isSameService = (a: RoutedService, b: RoutedService): boolean =>

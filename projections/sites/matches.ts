@@ -3,12 +3,15 @@
  * row, key and number included, with both sides as addresses. Every reader of a route's traffic reads its matches. Pure.
  */
 import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
+import { supports } from '../../events/features.ts';
+import { type AnyChoice, fullChoice } from '../../events/net/route-choice.ts';
 import { ALL_SITES, namesSites, type RouteSites } from '../../events/sites.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
-import type { RouteView, SitesView, Views } from '../views.ts';
+import type { PeerView, RouteView, SitesView, Views } from '../views.ts';
+import { exceptedNetworks, isForInternet } from './internet.ts';
 
-type Route = Prefixes & RouteSites;
+type Route = Prefixes & RouteSites & AnyChoice;
 
 /** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
 export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
@@ -19,7 +22,31 @@ export function networksReached(sites: SitesView, named: string, entry: PeerId |
   return [...reached].filter((cidr) => !own?.networks.includes(cidr));
 }
 
-function expand<Row extends Route>(route: Row, sites: SitesView, entry: PeerId | undefined): readonly Row[] {
+/** Its matches change with the sites. */
+export const followsSites = (route: Route): boolean => namesSites(route) || isForInternet(route);
+
+type State = Partial<Pick<Views, 'sites'>> & {
+  readonly peers?: { get(id: PeerId): Partial<Pick<PeerView, 'agent_version'>> | undefined };
+};
+
+/** An older gateway still sends the sites' traffic by its route for the internet, and its exit must take that. */
+function sparesSites({ peers }: State, sites: SitesView, entry: PeerId | undefined): boolean {
+  if (entry === undefined || sites.layout === undefined) return false;
+  const version = peers?.get(entry)?.agent_version;
+  const isGateway = sites.all.some(({ gateways }) => gateways.includes(entry));
+  return isGateway && (version === undefined || supports(version, 'internetRoutes'));
+}
+
+function expand<Row extends Route>(
+  given: Row,
+  sites: SitesView,
+  entry: PeerId | undefined,
+  spares: boolean,
+): readonly Row[] {
+  const others = spares && isForInternet(given) ? networksReached(sites, ALL_SITES, entry) : [];
+  const excepted = given.dest_cidr === null ? [] : exceptedNetworks(others, given.dest_cidr);
+  const except_cidrs = [...new Set([...(given.except_cidrs ?? []), ...excepted])];
+  const route = excepted.length === 0 ? given : { ...given, ...fullChoice({ ...given, except_cidrs }) };
   if (!namesSites(route)) return [route];
   const { source_site_id: from, dest_site_id: to } = route;
   const sources = from == null ? [route.source_cidr] : (sites.get(from)?.networks ?? []);
@@ -29,25 +56,29 @@ function expand<Row extends Route>(route: Row, sites: SitesView, entry: PeerId |
     .filter(matchesTraffic);
 }
 
-/** Null for a list without sites. */
+/** Null for a list that does not follow the sites. */
 const expanded = new WeakMap<
   readonly Route[],
-  { readonly sites: SitesView; readonly entry: PeerId | undefined; readonly matches: readonly Route[] } | null
+  { readonly sites: SitesView; readonly terms: string; readonly matches: readonly Route[] } | null
 >();
 
 /** The same array until the routes or the sites change. */
 export function matchesAmong<Row extends Route>(
   routes: readonly Row[],
-  state: Partial<Pick<Views, 'sites'>>,
+  state: State,
   entry: PeerId | undefined,
 ): readonly Row[] {
-  if (!expanded.has(routes) && !routes.some(namesSites)) expanded.set(routes, null);
+  if (!expanded.has(routes) && !routes.some(followsSites)) expanded.set(routes, null);
   const known = expanded.get(routes);
   if (known === null || state.sites === undefined) return routes;
   const sites = state.sites();
-  if (known?.sites === sites && known.entry === entry) return known.matches as readonly Row[];
-  const matches = routes.flatMap((route) => expand(route, sites, entry));
-  expanded.set(routes, { sites, entry, matches });
+  const spares = routes.some(isForInternet) && sparesSites(state, sites, entry);
+  const terms = `${entry} ${spares}`;
+  if (known?.sites === sites && known.terms === terms) return known.matches as readonly Row[];
+  const matches = routes.flatMap((route) =>
+    followsSites(route) ? expand(route, sites, entry, spares) : route,
+  );
+  expanded.set(routes, { sites, terms, matches });
   return matches;
 }
 
@@ -56,6 +87,5 @@ export function matchesOf(views: Views, id: ServiceId): readonly RouteView[] {
 }
 
 export function matchesOfRoute(views: Views, route: RouteView): readonly RouteView[] {
-  if (!namesSites(route)) return [route];
-  return expand(route, views.sites(), views.services.get(route.service_id)?.source_peer_id);
+  return matchesAmong([route], views, views.services.get(route.service_id)?.source_peer_id);
 }

@@ -133,7 +133,7 @@ export function* transitsOf(
 ): Work<readonly Transit[]> {
   const all = views.services.list();
   const coverage = coverageOf(local.networks);
-  const declared = declaredAt(views.peers.list(), local.id, views.sites());
+  const declared = declaredAt(views.peers.list(), local.id);
   const tables = new Map<string, Table>();
   const found: Transit[] = [];
 

@@ -55,7 +55,7 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
   const configuredFor = memoLast((_own: DesiredServices['firewall']) => ({
     // A new array tells `covering` to read the declared networks again.
     services: [...projections.views.services.list()],
-    declared: declaredAt(projections.views.peers.list(), localPeer, projections.views.sites()),
+    declared: declaredAt(projections.views.peers.list(), localPeer),
   }));
   function* catchUp(): Work<Routes> {
     for (;;) {

@@ -318,9 +318,9 @@ function takenIn(found: Lookup | undefined) {
   return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
 }
 
-const localText = ({ cidr, network, isSite }: SparedPart): string =>
+const localText = ({ cidr, network }: SparedPart): string =>
   network === undefined
-    ? `${cidr} is a ${isSite ? 'network of another site, and no part of the internet' : 'client network of this host'}`
+    ? `${cidr} is a client network of this host`
     : `${cidr} on ${network.interface} is a ${cidr === network.cidr ? 'network' : 'next hop'} of this host`;
 
 function unrouted({ blocked }: Partial<Lookup> = {}): typeof UNROUTED {

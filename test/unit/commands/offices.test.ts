@@ -1,5 +1,6 @@
 import t from 'tap';
 import { addressHex } from '../../../events/net/cidr.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { decidingRule } from '../../../projections/access/policy.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
@@ -7,6 +8,7 @@ import { exitsOf } from '../../../projections/desired/relevant.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { exposuresOf } from '../../../projections/history/exposures.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
+import { exceptedNetworks } from '../../../projections/sites/internet.ts';
 import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
@@ -270,16 +272,55 @@ t.test("an operator's route is an exception for branches that are kept apart", a
   t.strictSame(reached(), [5060], "it is no exception to an operator's rule");
 });
 
-t.test("a route for the internet leaves the sites' networks to their routes", async (t) => {
-  const { views, branch, change, hq } = createOffices(t);
-  const paris = branch('paris', PARIS);
-  branch('rome', ROME);
-  const settings = { name: 'internet', source_peer_id: paris, target_peer_id: hq };
-  const routes = [{ priority: 100, source_site: 'paris', dest_cidr: '0.0.0.0/0' }];
-  change({ kind: 'create_service', settings, routes });
-  const taker = (destination) =>
-    atOnce(lookUpRoute(views, paris, { source: '10.1.0.2/32', destination })).winner?.service.name;
-  t.strictSame(['10.0.0.2/32', '10.2.0.2/32', '9.9.9.9/32'].map(taker), ['paris-hq', 'paris-hq', 'internet']);
+for (const source of [{ source_site: 'paris' }, { source_cidr: PARIS }])
+  t.test(
+    `a route for the internet from ${Object.values(source)} leaves the other sites to their routes`,
+    async (t) => {
+      const { views, projections, branch, change, given, update, hq } = createOffices(t);
+      const paris = branch('paris', PARIS);
+      branch('rome', ROME);
+      const settings = { name: 'internet', source_peer_id: paris, target_peer_id: hq };
+      change({
+        kind: 'create_service',
+        settings,
+        routes: [{ priority: 100, ...source, dest_cidr: '0.0.0.0/0' }],
+      });
+      const taker = (destination) =>
+        atOnce(lookUpRoute(views, paris, { source: '10.1.0.2/32', destination })).winner?.service.name;
+      const exceptedAtExit = () =>
+        atOnce(projections.desiredRoutes())
+          .exits.get(paris)
+          .flatMap(({ blocks }) => blocks.flat())
+          .flatMap(({ except_cidrs = [] }) => except_cidrs)
+          .sort();
+      t.strictSame([taker('10.0.0.2/32'), exceptedAtExit()], ['internet', []], 'not at a gateway of 1.10');
+      given({ type: 'peer.updated', entity: paris, data: { version: '1.11.0' } });
+      t.strictSame(['10.0.0.2/32', '10.2.0.2/32', '9.9.9.9/32'].map(taker), [
+        'paris-hq',
+        'paris-hq',
+        'internet',
+      ]);
+      t.strictSame(exceptedAtExit(), ['10.0.0.0/24', ROME]);
+      update('rome', { add_networks: ['10.2.9.0/24'] });
+      t.strictSame(exceptedAtExit(), ['10.0.0.0/24', ROME, '10.2.9.0/24']);
+    },
+  );
+
+t.test('the exceptions for a thousand networks fit the engines, and take no public address', async (t) => {
+  const networks = [
+    ...Array.from({ length: 1_000 }, (_, at) => `10.${at >> 2}.${at % 4}.0/24`),
+    '9.9.9.0/24',
+  ];
+  const excepted = exceptedNetworks(networks, '0.0.0.0/0');
+  t.ok(excepted.length <= 255 - 64);
+  t.same(
+    networks.filter((cidr) => !excepted.some((one) => isWithin(cidr, one))),
+    [],
+  );
+  t.same(
+    excepted.filter((one) => !isWithin(one, '10.0.0.0/8')),
+    ['9.9.9.0/24'],
+  );
 });
 
 t.test('networks are added and removed one by one', async (t) => {
