@@ -12,6 +12,7 @@ import { type RuleWithUsage, withUsage } from '../members/access-usage.ts';
 import type { Column } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { ago } from '../parse/duration.ts';
+import { withinSiteNote } from '../text/access-changes.ts';
 
 async function readRules(client: Client): Promise<readonly AccessRule[]> {
   await requireAccessRules(client);
@@ -56,14 +57,21 @@ const adding =
       reason: readReason(input, context.env),
     };
     const client = await context.client();
-    await requireAccessRules(client);
+    const rules = await readRules(client);
     const change = { method: 'POST', path: '/v1/access-rules', body } as const;
     if (!(await mayChange(context, input, client, change))) return EXIT.success;
+    const { sites = [] } = (await client.get('/v1/sites').catch(() => undefined)) ?? {};
     const rule = await client.post(change.path, change);
     await context.output.either(
       rule,
       () => `Access rule ${rule.id} added: ${printable(namedRuleText(rule))}\n`,
     );
+    if (action === 'allow' && rules.every((one) => one.action === 'allow'))
+      context.terminal.note(
+        "Note: an allow rule blocks nothing. To block the other traffic, run 'arctic access deny'.",
+      );
+    const note = withinSiteNote(rule, sites);
+    if (note !== undefined) context.terminal.note(printable(note));
     return EXIT.success;
   };
 

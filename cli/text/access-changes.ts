@@ -1,7 +1,31 @@
-/** What the deletion of a site has done to the access rules. */
+/** Notes on changes that concern access rules. */
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { namedRuleText, ruleNumbersText } from '../../events/text/access-text.ts';
 import type { AccessRule } from '../client/access-support.ts';
 
+/** An operator who denies one VLAN of a site to another would believe that they are apart. */
+export function withinSiteNote(
+  { from, to }: AccessRule,
+  sites: readonly { readonly id: string; readonly name: string; readonly networks: readonly string[] }[],
+): string | undefined {
+  const ownersOf = (end: string) =>
+    sites.filter(
+      ({ id, networks }) => end === id || (end.includes('/') && networks.some((cidr) => overlaps(end, cidr))),
+    );
+  const site = sites.find((one) =>
+    [...from, ...to].every(
+      (end) =>
+        ownersOf(end).length === 1 &&
+        (end === one.id || (end.includes('/') && one.networks.some((cidr) => isWithin(end, cidr)))),
+    ),
+  );
+  return (
+    site &&
+    `Note: both sides of this rule lie in site ${site.name}, and rules don't apply within a site. Use that site's own firewall.`
+  );
+}
+
+/** What the deletion of a site has done to the rules. */
 export function siteDeletionNotes(
   site: { readonly id: string; readonly name: string; readonly is_hub: boolean },
   before: readonly AccessRule[],

@@ -15,7 +15,7 @@ export const ACCESS_CONDITIONS: readonly Condition[] = [
         text: `access rule ${id} (${text}) denies nothing, because all its traffic is allowed by ${ruleNumbersText(by)}. An allow rule always wins.`,
         steps: [
           asFullMember(
-            'To deny the traffic, replace the allow rules with narrower ones.',
+            'To deny the traffic, find the allow rules, and replace them with narrower ones.',
             'arctic access list',
           ),
           asFullMember('Or delete the deny rule.', `arctic access delete ${id}`),

@@ -24,6 +24,7 @@ const COMMANDS = [
   [0, 'access deny --from branches --to hq --ports 23'],
   [0, 'sites delete rome --yes'],
   [0, 'access delete 5'],
+  [0, 'access deny --from 10.91.2.128/25 --to london'],
 ];
 
 t.test('the life of access rules', (t) =>
