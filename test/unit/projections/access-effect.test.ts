@@ -40,7 +40,7 @@ const PACKETS = [
 
 const ends = fc.uniqueArray(fc.constantFrom(...ENDS), { minLength: 1, maxLength: 2 });
 const step = fc.record({
-  kind: fc.constantFrom('deny', 'deny', 'allow', 'allow', 'delete', 'vlan'),
+  kind: fc.constantFrom('deny', 'deny', 'allow', 'allow', 'delete', 'vlan', 'reach'),
   from: ends,
   to: ends,
   traffic: fc.constantFrom(...TRAFFIC),
