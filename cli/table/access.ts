@@ -38,7 +38,7 @@ export const ACCESS: Group = {
       name: 'access list',
       aliases: ['access ls'],
       summary: 'List the access rules, with their use.',
-      description: `${EVALUATION} The count is that of new connections, on all hosts that answer.`,
+      description: `${EVALUATION} The count is that of new connections, on all hosts that respond.`,
       examples: [{ line: 'arctic access list', says: 'all rules' }],
       json: { api: 'AccessRuleWithUsage', list: true },
       load: async () => (await commands()).list,

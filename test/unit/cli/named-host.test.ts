@@ -32,6 +32,7 @@ async function twoHosts(t: Test) {
     SERVICE,
     SHELL: 'bash',
     ROUTE: '1',
+    RULE: '1',
     EVENT: '1',
     INVITATION: `inv_${ULID}`,
     N: '1',
