@@ -2,7 +2,6 @@
 import { ArcticError } from '../../../events/errors.ts';
 import { overlaps } from '../../../events/net/route-choice.ts';
 import { canonicalIp } from '../../../events/net/uplinks.ts';
-import { settingsIn } from '../../../events/setting.ts';
 import {
   ADDED_SITE_SETTINGS,
   type AddedSiteSettings,
@@ -95,8 +94,12 @@ export function valuesAfter(views: Views, site: Values, change: SiteSettings & L
   const named = listAfter(site, 'networks', change);
   const pointer = change.networks ? '/networks' : change.add_networks ? '/add_networks' : '/remove_networks';
   const networks = named ? requireSiteNetworks(named, pointer) : site.networks;
+  const added = ADDED_SITE_SETTINGS.map(({ field, kind }) => [
+    field,
+    (kind === 'networks' ? listAfter(site, field as ListField, change) : change[field]) ?? site[field],
+  ]);
   return {
-    ...settingsIn(ADDED_SITE_SETTINGS, { ...site, ...settingsIn(ADDED_SITE_SETTINGS, change) }),
+    ...Object.fromEntries(added),
     name: name === site.name ? name : requireFreeName(views, name),
     shared_address: shared_address === null ? null : requireSharedAddress(shared_address),
     networks,
