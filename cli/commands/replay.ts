@@ -184,7 +184,7 @@ async function actorNames(marks: readonly Mark[], { find }: Source): Promise<Nam
 
 /** `position 12, 2026-03-01 12:00:00 UTC, network-team from 10.0.0.9 (route.added evt_...)`. */
 function markText(mark: Mark, names: Names): string {
-  if (!mark) return 'no event between the two points in time';
+  if (!mark) return 'no single event between the two points in time';
   return `position ${show(mark, 'position')}, ${showTime(mark, 'time')}, ${actorText(mark.actor, names.get(mark.actor.id ?? ''))} (${show(mark, 'type')} ${show(mark, 'id')})`;
 }
 

@@ -1,15 +1,15 @@
 import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { Effect } from '../../events/effect.ts';
-import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import type { StoredEvent } from '../../events/envelope.ts';
 import { checkForm, isChecked } from '../../events/gate/gate.ts';
-import { setsRoutes } from '../../events/route-settings.ts';
 import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
 import { effectOf, type Networks } from '../effect/effect.ts';
 import { routingOf, withoutPeerNames } from '../effect/routing.ts';
 import type { Fold } from '../fold.ts';
 import { numberClass } from '../folds/routes.ts';
-import { compareStamps } from '../folds/stamp.ts';
 import { PROJECTION_NAMES } from '../projection-names.ts';
+import { type Author, Authors, latest } from './authors.ts';
+import { type Causes, createCauses } from './causes.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import { type ComparedItem, itemsOf, meaningful } from './items.ts';
 import { type EventSource, eachBetween, type Moment, type Past, pastAt } from './past.ts';
@@ -19,7 +19,7 @@ export interface FieldChange {
   readonly field: string;
   readonly before: unknown;
   readonly after: unknown;
-  /** The event that wrote it; null when no event between the two moments did. */
+  /** The event that wrote it; null if no event between the two moments did, or if several may have. */
   readonly event: EventMark | null;
 }
 
@@ -35,7 +35,7 @@ export interface ItemChange {
   readonly after: Readonly<Record<string, unknown>> | null;
   /** Of a thing that is there at one moment only: what another event wrote than the one that made it. */
   readonly fields: readonly FieldChange[];
-  /** The event that made it or took it away; of what is there at both moments the last about it. */
+  /** The event that made it or took it away; of what is there at both moments the last about it. Null if the cause is unclear. */
   readonly event: EventMark | null;
 }
 
@@ -87,7 +87,7 @@ export async function compareMoments(
   await inSlices(eachBetween(log, to, from, note(-1, from)), log.signal);
   const nameOf = (id: string): string => nameIn(to.fold, id) ?? nameIn(from.fold, id) ?? id;
   /** A route is renumbered by the arrival of an earlier one that proposed the same number. */
-  const renumberer = (key: string): EventMark | null => {
+  const renumberer = (key: string): Author | undefined => {
     const route = to.fold.routes.get(key as RouteKey);
     const rivals = [to, from].flatMap(({ fold }) =>
       route ? fold.routes.meaningsOf(route.service_id, numberClass(route.id)) : [],
@@ -97,6 +97,8 @@ export async function compareMoments(
       'first',
     );
   };
+  const causes =
+    ahead < 0 ? createCauses(between, to.fold, from.fold) : createCauses(between, from.fold, to.fold);
   const wanted = [moments.projection ?? PROJECTION_NAMES].flat();
   function* comparing(): Work<StateDifference> {
     yield* from.fold.digesting();
@@ -106,7 +108,7 @@ export async function compareMoments(
       const before = itemsOf(yield* stateOf(from.fold, local, name), nameOf);
       const after = itemsOf(yield* stateOf(to.fold, local, name), nameOf);
       changes = changes.concat(
-        yield* changesOf(before, after, between, renumberer, ahead < 0 ? 'removed' : 'added'),
+        yield* changesOf(before, after, between, causes, renumberer, ahead < 0 ? 'removed' : 'added'),
       );
     }
     const difference = { from: summaryOf(from), to: summaryOf(to), changes };
@@ -128,74 +130,6 @@ const summaryOf = ({ position, hlc, last_change, fold }: Past): MomentSummary =>
   digest: fold.digest(),
 });
 
-/** Small, because one or two are kept for each of 50,000 routes. */
-type Author = Parameters<typeof markOf>[0];
-
-interface Authorship {
-  first: Author;
-  last: Author;
-  readonly byField: Record<string, Author>;
-}
-
-/** For each entity the first and the last event between the moments, and the last for each field it wrote. */
-class Authors {
-  readonly #byEntity = new Map<string, Authorship>();
-  /** Consecutive events share its texts. */
-  #like: AnyEvent | undefined;
-
-  note(event: AnyEvent): void {
-    const like = this.#like;
-    if (like?.type !== event.type || like.origin !== event.origin || !isSame(like.actor, event.actor))
-      this.#like = event;
-    const { type, origin, actor } = this.#like ?? event;
-    const author: Author = { id: event.id, position: event.position, hlc: event.hlc, type, origin, actor };
-    const data = event.data as Readonly<Record<string, unknown>>;
-    this.#note(event.entity, author, data);
-    if (setsRoutes(event))
-      for (const route of event.data.routes) this.#note(`settings of ${route}`, author, data);
-    // What is derived from a service's routes is found under the service too.
-    const service = data['service_id'];
-    if (typeof service === 'string') this.#note(`routes of ${service}`, author, data);
-    const [noun] = event.type.split('.');
-    this.#note(`any ${noun}`, author, data);
-  }
-
-  #note(key: string, author: Author, data: Readonly<Record<string, unknown>>): void {
-    let held = this.#byEntity.get(key);
-    if (held === undefined) {
-      held = { first: author, last: author, byField: {} };
-      this.#byEntity.set(key, held);
-    }
-    if (latest(held.first, author) === held.first) held.first = author;
-    held.last = latest(held.last, author);
-    for (const field of Object.keys(data)) {
-      const known = Object.hasOwn(held.byField, field) ? held.byField[field] : undefined;
-      held.byField[field] = known === undefined ? author : latest(known, author);
-    }
-  }
-
-  /** The last event that wrote the field of the first of these of which any did. */
-  writer(keys: readonly string[], field: string): EventMark | undefined {
-    for (const key of keys) {
-      const byField = this.#byEntity.get(key)?.byField ?? {};
-      const author = Object.hasOwn(byField, field) ? byField[field] : undefined;
-      if (author !== undefined) return markOf(author);
-    }
-    return undefined;
-  }
-
-  /** The first or last event about the first of these that has any. */
-  behind(keys: readonly string[], which: 'first' | 'last'): EventMark | null {
-    for (const key of keys) {
-      const held = this.#byEntity.get(key);
-      if (held !== undefined) return markOf(held[which]);
-    }
-    return null;
-  }
-}
-
-const latest = (a: Author, b: Author): Author => (compareStamps(b, a) > 0 ? b : a);
-
 /** A quick test: rows with equal lists or objects in them count as different. */
 function isSame<Row extends object>(a: Row, b: Row): boolean {
   for (const field in a) if (a[field] !== b[field]) return false;
@@ -206,7 +140,8 @@ function* changesOf(
   before: Iterator<ComparedItem, undefined>,
   after: Iterator<ComparedItem, undefined>,
   authors: Authors,
-  renumberer: (route: string) => EventMark | null,
+  causes: Causes,
+  renumberer: (route: string) => Author | undefined,
   /** What becomes of a thing, read from the first moment to the second, that was made between them. */
   made: 'added' | 'removed',
 ): Work<readonly ItemChange[]> {
@@ -216,18 +151,28 @@ function* changesOf(
     wanted?: ComparedItem,
   ): ItemChange | undefined => {
     const kind = held === undefined ? 'added' : wanted === undefined ? 'removed' : 'changed';
-    const event = authors.behind(item.behind, kind === made ? 'first' : 'last');
-    // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
-    const keys = kind === 'changed' ? item.behind : item.behind.slice(0, 1);
     const [was, is] = [held && meaningful(held.row), wanted && meaningful(wanted.row)];
-    const isNumber = (field: string) => kind === 'changed' && (field === 'id' || field === 'number');
-    const written = fieldChanges(
-      was ?? {},
-      is ?? {},
-      (field) => (isNumber(field) ? renumberer(item.id) : null) ?? authors.writer(keys, field) ?? event,
-    );
-    const fields =
-      kind === 'changed' ? written : written.filter((one) => kind === made && one.event?.id !== event?.id);
+    const isMade = kind === made;
+    const own = item.derived ? undefined : authors.behind(item.behind, isMade ? 'first' : 'last');
+    const cause = item.derived && kind !== 'changed' ? causes.ofRow(item, isMade) : own;
+    function writerOf(field: string): Author | undefined {
+      // Of what is made anew only its own events say more; what it hangs on has fields of the same names.
+      if (kind !== 'changed') {
+        const writer = authors.writer([...item.behind, ...(item.derived?.services ?? [])].slice(0, 1), field);
+        return writer && cause ? latest(writer, cause) : cause;
+      }
+      const renumbered = field === 'id' || field === 'number' ? renumberer(item.id) : undefined;
+      if (item.derived) return renumbered ?? causes.ofField(item, field, was?.[field], is?.[field]);
+      const admitted = field === 'membership' ? causes.membership(item.id) : undefined;
+      return renumbered ?? admitted ?? authors.writer(item.behind, field) ?? own;
+    }
+    const written = fieldChanges(was ?? {}, is ?? {}, writerOf);
+    const told =
+      kind === 'changed' ? written : written.filter(({ author }) => isMade && author?.id !== cause?.id);
+    const writers = kind === 'changed' ? told.flatMap(({ author }) => author ?? []) : [];
+    const last = cause ?? (writers.length > 0 ? writers.reduce(latest) : undefined);
+    const event = last ? markOf(last) : null;
+    const fields = told.map(({ author, ...one }) => ({ ...one, event: author ? markOf(author) : null }));
     if (kind === 'changed' && fields.length === 0) return undefined;
     return {
       projection: item.projection,
@@ -268,8 +213,8 @@ function* changesOf(
 function fieldChanges(
   held: ComparedItem['row'],
   wanted: ComparedItem['row'],
-  writerOf: (field: string) => EventMark | null,
-): readonly FieldChange[] {
+  writerOf: (field: string) => Author | undefined,
+) {
   return [...new Set([...Object.keys(held), ...Object.keys(wanted)])]
     .filter(
       (field) =>
@@ -279,6 +224,6 @@ function fieldChanges(
       field,
       before: held[field] ?? null,
       after: wanted[field] ?? null,
-      event: writerOf(field),
+      author: writerOf(field),
     }));
 }

@@ -1,6 +1,6 @@
-import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
 import { ruleText } from '../../events/text/access-text.ts';
-import type { DesiredIptun, ListedState } from '../desired/contract.ts';
+import type { DesiredIptun, ListedState, Prefixes } from '../desired/contract.ts';
 import { matchKey } from '../desired/precedence.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';
 
@@ -12,6 +12,8 @@ export interface ComparedItem {
   readonly row: Readonly<Record<string, unknown>>;
   /** Entities whose events explain a change of it, the nearest first. */
   readonly behind: readonly string[];
+  /** Set if no event writes the item: the services that it follows from, and for a destination of an exit its addresses. */
+  readonly derived?: { readonly services: readonly string[]; readonly pair?: string };
 }
 
 /** Counters and clock readings that change with every write say nothing a person asked for. */
@@ -19,9 +21,6 @@ const NOISE = new Set(['version', 'updated_at', 'created_hlc', 'joined_hlc', 're
 
 export const meaningful = (row: object): Readonly<Record<string, unknown>> =>
   Object.fromEntries(Object.entries(row).filter(([key, value]) => !NOISE.has(key) && value !== undefined));
-
-/** What any desired state may hang on beside its own service. */
-const MEMBERSHIP = ['any peer', 'any site', 'any license', 'any cluster'] as const;
 
 const item = (
   projection: ProjectionName,
@@ -31,12 +30,29 @@ const item = (
   behind: readonly string[],
 ): ComparedItem => ({ projection, id, label, row: row as ComparedItem['row'], behind });
 
+const derived = (
+  projection: ProjectionName,
+  id: string,
+  label: string,
+  row: object,
+  from: NonNullable<ComparedItem['derived']>,
+  routes: readonly string[] = [],
+): ComparedItem => ({
+  projection,
+  id,
+  label,
+  row: row as ComparedItem['row'],
+  behind: routes,
+  derived: from,
+});
+
+const of = ({ service_id }: { readonly service_id: string }) => ({ services: [service_id] });
+
 type Items = Generator<ComparedItem>;
 
 /** A state taken apart into things with an identity. */
 export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
-  for (const row of state.peers ?? [])
-    yield item('peers', row.id, `peer ${row.name}`, row, [row.id, ...MEMBERSHIP]);
+  for (const row of state.peers ?? []) yield item('peers', row.id, `peer ${row.name}`, row, [row.id]);
   for (const row of state.services ?? [])
     yield item('services', row.id, `service ${row.name}`, row, [row.id]);
   for (const row of state.routes ?? [])
@@ -61,67 +77,56 @@ export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
       yield item('cluster', key, `access rule ${id}: ${ruleText(row, siteName)}`, row, [key]);
   }
 
-  const ofService = (id: string): readonly string[] => [id, `routes of ${id}`, ...MEMBERSHIP];
   for (const row of state.interfaces ?? [])
-    yield item('interfaces', row.service_id, `interface ${row.name}`, row, ofService(row.service_id));
-  if (state.firewall) yield* firewallItems(state.firewall, nameOf, ofService);
-  if (state.tproxy) yield* tproxyItems(state.tproxy, ofService);
-  if (state.iptun) yield* iptunItems(state.iptun, nameOf, ofService);
+    yield derived('interfaces', row.service_id, `interface ${row.name}`, row, of(row));
+  if (state.firewall) yield* firewallItems(state.firewall, nameOf);
+  if (state.tproxy) yield* tproxyItems(state.tproxy);
+  if (state.iptun) yield* iptunItems(state.iptun, nameOf);
 }
 
 type Names = (id: string) => string;
-type Behind = (service: string) => readonly string[];
 
-const cidrs = (source: string | null, dest: string | null): string =>
-  `${source ?? 'any'} -> ${dest ?? 'any'}`;
+export const pairOf = (one: Prefixes & Partial<Choice>): string =>
+  `${one.source_cidr ?? 'any'} -> ${one.dest_cidr ?? 'any'}${choiceSuffix(one)}`;
 
-function* firewallItems(firewall: ListedState['firewall'], nameOf: Names, behind: Behind): Items {
+function* firewallItems(firewall: ListedState['firewall'], nameOf: Names): Items {
   for (const row of firewall.services)
-    yield item('firewall', row.service_id, `mark of ${nameOf(row.service_id)}`, row, behind(row.service_id));
+    yield derived('firewall', row.service_id, `mark of ${nameOf(row.service_id)}`, row, of(row));
   for (const { family, source_length, dest_length, routes } of firewall.classes) {
     for (const route of routes) {
       const label = `${family} rule of route ${route.number} of ${nameOf(route.service_id)}`;
       const row = Object.assign({}, route, { family, source_length, dest_length });
-      yield item('firewall', matchKey(route), label, row, [route.key, ...behind(route.service_id)]);
+      yield derived('firewall', matchKey(route), label, row, of(route), [route.key]);
     }
   }
   const { transparent_exit } = firewall;
-  yield item('firewall', 'transparent_exit', 'divert path', { transparent_exit }, [
-    'any service',
-    ...MEMBERSHIP,
-  ]);
+  yield derived('firewall', 'transparent_exit', 'divert path', { transparent_exit }, { services: [] });
 }
 
-function* tproxyItems(tproxy: ListedState['tproxy'], behind: Behind): Items {
+function* tproxyItems(tproxy: ListedState['tproxy']): Items {
   for (const row of tproxy.entries)
-    yield item('tproxy', `entry ${row.service_id}`, `entry of ${row.name}`, row, behind(row.service_id));
+    yield derived('tproxy', `entry ${row.service_id}`, `entry of ${row.name}`, row, of(row));
   for (const { destinations, ...row } of tproxy.exits) {
-    yield item('tproxy', `exit ${row.service_id}`, `exit of ${row.name}`, row, behind(row.service_id));
+    yield derived('tproxy', `exit ${row.service_id}`, `exit of ${row.name}`, row, of(row));
     const pairs = new Set<string>();
     for (const one of destinations) {
-      const pair = cidrs(one.source_cidr, one.dest_cidr) + choiceSuffix(one);
+      const pair = pairOf(one);
       if (pairs.has(pair)) continue;
       pairs.add(pair);
-      yield item('tproxy', `exit ${row.service_id} ${pair}`, `exit of ${row.name} may dial ${pair}`, one, [
-        `routes of ${row.service_id}`,
-        ...behind(row.service_id),
-      ]);
+      const label = `exit of ${row.name} may dial ${pair}`;
+      yield derived('tproxy', `exit ${row.service_id} ${pair}`, label, one, { ...of(row), pair });
     }
   }
 }
 
-function* iptunItems(iptun: DesiredIptun, nameOf: Names, behind: Behind): Items {
+function* iptunItems(iptun: DesiredIptun, nameOf: Names): Items {
   for (const { peer_id, mark, services } of iptun.peers) {
     const name = nameOf(peer_id);
-    const users = services.map(({ service_id }) => service_id);
-    yield item('iptun', peer_id, `tunnel to ${name}`, { peer_id, mark }, [...users, ...MEMBERSHIP]);
-    for (const row of services)
-      yield item(
-        'iptun',
-        `${peer_id} ${row.service_id}`,
-        `${nameOf(row.service_id)} in the tunnel to ${name}`,
-        row,
-        behind(row.service_id),
-      );
+    const users = { services: services.map(({ service_id }) => service_id) };
+    yield derived('iptun', peer_id, `tunnel to ${name}`, { peer_id, mark }, users);
+    for (const row of services) {
+      const label = `${nameOf(row.service_id)} in the tunnel to ${name}`;
+      yield derived('iptun', `${peer_id} ${row.service_id}`, label, row, of(row));
+    }
   }
 }
