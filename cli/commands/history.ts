@@ -74,6 +74,9 @@ function accessLines({ access }: JoinedHistory, columns: number | undefined): re
     ...moreDenies(one),
     // A rule that denies other traffic also begins and ends a period, so its author has allowed nothing.
     entry(`${isByRule(one.opened) ? 'since' : 'allowed'} ${endText(one.opened)}`, columns, '    '),
+    ...(one.invited
+      ? [entry(`${one.invited.peer} was invited ${endText(one.invited.event)}`, columns, '    ')]
+      : []),
     entry(
       one.closed ? `${isByRule(one.closed) ? 'until' : 'ended'} ${endText(one.closed)}` : 'still allowed',
       columns,

@@ -42,6 +42,7 @@ import { applyChange } from './change.ts';
 import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
 import { contestedFields } from './explain.ts';
+import { createInviters } from './inviter.ts';
 import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { rewindsAbout } from './rewinds.ts';
@@ -78,6 +79,8 @@ export interface Access extends RoutePath {
   /** The `allow` rule that opened it. */
   readonly allowed_by?: AuthoredRule;
   readonly opened: LifeEvent;
+  /** Set if a branch has opened it: the decision that let the branch join. */
+  readonly invited?: { readonly peer: string; readonly event: LifeEvent };
   readonly closed: LifeEvent | null;
 }
 
@@ -299,6 +302,13 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     ...inStory(event, contestedFields(fold, event)),
   });
   const authored = (rule: ShownRule) => withAuthor(log, nameOf, rule);
+  const invitationBehind = createInviters(log);
+  function invited({ event }: Entry): Pick<Access, 'invited'> {
+    const found = invitationBehind(event);
+    return found
+      ? { invited: { peer: nameOf(found.peer) ?? found.peer, event: lifeEvent(log, found.event, nameOf) } }
+      : {};
+  }
   const isAsked = ({ opened, closed }: Period): boolean =>
     !isAfter(opened, until) && !(closed && hasEnded(closed, since));
   const asked: Period[] = [];
@@ -322,6 +332,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
         ...(deniedBy && { denied_by: rules.map(authored), denied_by_count: deniedBy.length }),
         ...(allowedBy !== undefined && rules[0] && { allowed_by: authored(rules[0]) }),
         opened: tell(opened),
+        ...invited(opened),
         closed: closed ? tell(closed) : null,
       }),
     ),

@@ -11,6 +11,7 @@ import { call } from './world.ts';
 
 interface Verified {
   readonly bundle_faults: readonly string[];
+  readonly redated: readonly { readonly name: string }[];
   readonly members: readonly { readonly name: string; readonly witnesses: readonly string[] }[];
 }
 
@@ -49,7 +50,8 @@ export async function askBundle(cluster: Cluster, life: Span, directory: string)
   );
   const tar = gunzipSync(readFileSync(file));
   return {
-    faults: verdict.bundle_faults,
+    // No step forges a time, whatever it does to a clock.
+    faults: [...verdict.bundle_faults, ...verdict.redated.map(({ name }) => `${name} counts as redated`)],
     members: verdict.members.map(({ name, witnesses }) => ({
       site: name,
       isCountersigned: witnesses.length > 0,

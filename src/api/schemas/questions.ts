@@ -79,6 +79,15 @@ const path = {
   fallback_peers: Type.Optional(Type.Array(Type.String())),
 };
 
+const Invited = Type.Object(
+  { peer: Type.String(), event: LifeEvent },
+  {
+    ...strict,
+    description:
+      'Present if a branch opened the access: its name, and the invitation or admission that let it join.',
+  },
+);
+
 export const History = Type.Object(
   {
     ...Found.properties,
@@ -87,7 +96,16 @@ export const History = Type.Object(
     events: Type.Array(LifeEvent, { description: 'Oldest first.' }),
     event_count: Count,
     access: Type.Array(
-      Type.Object({ ...path, ...ruled, opened: LifeEvent, closed: Nullable(LifeEvent) }, strict),
+      Type.Object(
+        {
+          ...path,
+          ...ruled,
+          opened: LifeEvent,
+          invited: Type.Optional(Invited),
+          closed: Nullable(LifeEvent),
+        },
+        strict,
+      ),
       {
         description:
           'For a network: the periods in which a route led to it and the access rules let traffic pass, by when the changes took effect on this host.',
