@@ -97,6 +97,7 @@ export function* eachEpisode(
   /** Of the run that holds the open episodes. */
   let end: AnyEvent | undefined;
   function endRun(): void {
+    if (open.size === 0) return;
     const ms = end && timeOfEnd(log, end);
     for (const one of Array.from(open.values(), asPartial))
       offer(ms === undefined ? one : { ...one, until: isoTime(Math.max(ms, Date.parse(one.since))) });

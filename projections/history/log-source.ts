@@ -13,9 +13,12 @@ import { recordOf } from './record.ts';
 const instant = (ms: number): Span => ({ first: ms, last: ms });
 
 async function opened(log: LogReader) {
-  const { fold: views } = await foldAt(log, undefined);
+  // Most events of a record are local, and no fold reads those.
+  const stored: LogReader['stored'] = (filter) => log.stored({ ...filter, stream: 'config' });
+  const history = { chain: log.chain, chains: log.chains, stored };
+  const { fold: views } = await foldAt(history, undefined);
   const directory = createDirectory(log, views);
-  return { log, history: log, views, directory, nameOf: directory.nameOf };
+  return { log, history, views, directory, nameOf: directory.nameOf };
 }
 
 /**
