@@ -294,6 +294,20 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/kernel/reconcilers/guard-marks.test.ts',
   },
   {
+    name: 'a-deleted-site-is-no-longer-denied',
+    file: 'src/commands/sites/sites.ts',
+    text: '...rulesWithoutSite(views, site.id, context),',
+    replacement: '',
+    test: 'test/unit/commands/access.test.ts',
+  },
+  {
+    name: 'a-narrowed-allow-stays-beside-its-successor',
+    file: 'cli/compose/prepare.ts',
+    text: "action === 'allow' || mayPrune(key)",
+    replacement: 'mayPrune(key)',
+    test: 'test/unit/compose/access.test.ts',
+  },
+  {
     name: 'a-route-does-not-follow-its-site',
     file: 'projections/desired/route-index.ts',
     text: 'if (!matches.has(old)) yield',
