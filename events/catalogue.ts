@@ -46,6 +46,7 @@ import {
   GuardLifted,
   HandshakeFailed,
   HandshakeSucceeded,
+  HostReset,
   LogLost,
   LogRestored,
   LogResumed,
@@ -57,6 +58,8 @@ import {
   ReconcileApplied,
   ReconcileFailed,
   RecoveryUsed,
+  SilenceBegan,
+  SilenceEnded,
   TunnelPassedBy,
   TunnelResumed,
 } from './catalogue/local.ts';
@@ -456,6 +459,12 @@ export const CATALOGUE = {
     AgentCrashed,
     'The previous run of the agent ended without a recorded stop.',
   ),
+  'host.reset': row(
+    'local',
+    1,
+    HostReset,
+    "The host lost power or was reset during the agent's previous run.",
+  ),
   'guard.lifted': row('local', 1, GuardLifted, 'The guard was removed while the agent was stopped.'),
   'agent.paused': row(
     'local',
@@ -496,6 +505,18 @@ export const CATALOGUE = {
     1,
     PathsSwitched,
     'The traffic to a peer stopped using a standby uplink.',
+  ),
+  'peer.silence_began': row(
+    'local',
+    1,
+    SilenceBegan,
+    'This host no longer hears a peer with which it has a service.',
+  ),
+  'peer.silence_ended': row(
+    'local',
+    1,
+    SilenceEnded,
+    'This host hears that peer again, or has no service with it any more.',
   ),
   'peer.fallback_began': row(
     'local',

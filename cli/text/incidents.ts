@@ -7,8 +7,8 @@ import { entry, periodSpan } from './story.ts';
 
 export const CONSEQUENCE_INDENT = '    ';
 
-const spanOf = ({ from, until }: Consequence, now: number): string =>
-  from === null ? '' : periodSpan({ from, until }, now);
+const spanOf = ({ from, ...rest }: Consequence | Incident, now: number): string =>
+  from === null ? '' : periodSpan({ ...rest, from }, now);
 
 /** `12:00:07 for 36 s` on the day of the incident's start. */
 const shortSpan = (part: Consequence, { from }: Incident, now: number): string =>

@@ -36,11 +36,15 @@ export const lateSection = (
 ): readonly string[] =>
   late ? [entry(title, columns, ''), ...lateLines(late).map((line) => entry(line, columns))] : [];
 
-/** `2026-03-01 12:00:07 UTC for 36 s`. */
-export const periodSpan = ({ from, until }: Pick<Period, 'from' | 'until'>, now: number): string =>
-  until === null
-    ? `${utcText(from)} and ongoing, ${lengthText(now - Date.parse(from))}`
-    : `${utcText(from)} for ${lengthText(Date.parse(until) - Date.parse(from))}`;
+/** `2026-03-01 12:00:07 UTC for 36 s`. With `began_by`, the length has two bounds. */
+export function periodSpan(
+  { from, until, began_by }: Pick<Period, 'from' | 'until'> & { readonly began_by?: string | undefined },
+  now: number,
+): string {
+  const end = until === null ? now : Date.parse(until);
+  const length = [began_by ?? [], from].flat().map((start) => lengthText(end - Date.parse(start)));
+  return `${utcText(from)} ${until === null ? 'and ongoing,' : 'for'} ${length.join(' to ')}`;
+}
 
 /** `london or rome`. */
 export const exitsText = ({ target_peer, fallback_peers = [] }: Path): string =>

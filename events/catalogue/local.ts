@@ -40,6 +40,8 @@ export const ClockStepped = Type.Object(
   { step_ms: Type.Integer(), after: Type.Integer({ minimum: 0 }) },
   strict,
 );
+/** Follows `agent.crashed` in its transaction. */
+export const HostReset = Type.Object({}, strict);
 export const GuardLifted = Type.Object({}, strict);
 /** `since`: the first write that failed. The events that waited follow, dated too late. */
 export const LogStalled = Type.Object({ since: TimestampField }, strict);
@@ -82,6 +84,10 @@ export const HandshakeFailed = Type.Object(
 );
 export const PeerUnreachable = Type.Object({ peer_id: PeerIdField, reason: Reason }, strict);
 export const PeerReachable = Type.Object({ peer_id: PeerIdField }, strict);
+const Age = Type.Integer({ minimum: 0 });
+/** The ages are those at the time of the event. The peer's last packet arrived at the first, and probes had failed by the second. */
+export const SilenceBegan = Type.Object({ heard_ago_ms: Age, noticed_ago_ms: Age }, strict);
+export const SilenceEnded = Type.Object({ ...SilenceBegan.properties, ended_ago_ms: Age }, strict);
 /** Of a peer, which is the entity. */
 export const TunnelPassedBy = Type.Object({}, strict);
 export const TunnelResumed = Type.Object({}, strict);

@@ -266,6 +266,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'agent.stopped': (d) => `agent stopped: ${d.reason}`,
   'agent.crashed': (d) =>
     `the previous run of the agent ended uncleanly; last known alive at ${d.last_alive_at}`,
+  'host.reset': () => 'the host had lost power, or was reset',
   'guard.lifted': () => 'guard lifted: services with on_failure reject go directly until the agent starts',
   'networks.changed': (d, _, name) => networksText(d, name),
   'routing.rules_changed': ({ rules }) =>
@@ -293,6 +294,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `standby to peer ${name(entity)} in use: ${d.reason}; ${carryingText(d)}`,
   'peer.standby_ended': (d, entity, name) =>
     `standby to peer ${name(entity)} left: ${d.reason}; ${carryingText(d)}`,
+  'peer.silence_began': (d, entity, name) =>
+    `peer ${name(entity)} has not been heard for ${Math.round(d.heard_ago_ms / 1_000)} s`,
+  'peer.silence_ended': (d, entity, name) =>
+    `peer ${name(entity)} was not heard for ${Math.round((d.heard_ago_ms - d.ended_ago_ms) / 1_000)} s`,
   'peer.fallback_began': (d, entity, name) => FALLBACK_TEXTS[d.fallback].began(name(entity)),
   'peer.fallback_ended': (d, entity, name) => FALLBACK_TEXTS[d.fallback].ended(name(entity)),
   'service.unreachable': (d, entity, name) => `target of service ${name(entity)} unreachable: ${d.reason}`,

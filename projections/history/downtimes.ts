@@ -1,4 +1,5 @@
 /** The times in which a host had no working agent, or no reliable record. */
+import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { Work } from '../../events/slices.ts';
 import { gapBetween, lastBoundary, nextBoundary, type RunLog } from '../../events/time/gaps.ts';
@@ -10,7 +11,12 @@ export interface Downtime {
   readonly cause: Cause;
   readonly from: string;
   readonly until: string | null;
+  /** The agent has ended with its host. */
+  readonly is_host_reset?: true;
 }
+
+const followsReset = (log: RunLog, start: AnyEvent): boolean =>
+  log.pages({ after: (start.position + 1) as Position, limit: 1 }).next().value?.[0]?.type === 'host.reset';
 
 /** Those that overlap the range, oldest first. */
 export function* downtimesIn(log: RunLog, first: Point, last: Point): Work<readonly Downtime[]> {
@@ -24,7 +30,12 @@ export function* downtimesIn(log: RunLog, first: Point, last: Point): Work<reado
     const { cause, from } = gapBetween(log, begin, end) ?? stop ?? {};
     const until = timeOf(end) ?? Number.POSITIVE_INFINITY;
     if (cause && from !== undefined && from <= last.ms && from < until && until >= first.ms)
-      found.push({ cause, from: isoTime(from), until: end ? isoTime(until) : null });
+      found.push({
+        cause,
+        from: isoTime(from),
+        until: end ? isoTime(until) : null,
+        ...(cause === 'agent_crashed' && end && followsReset(log, end) && { is_host_reset: true }),
+      });
     if (end === undefined) break;
     [begin, after] = [end, end.position];
   }

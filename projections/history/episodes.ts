@@ -49,11 +49,11 @@ export function pointOf(log: EpisodeLog, moment: Moment, edge: 'first' | 'last')
 export const lastStart = (log: EpisodeLog, until: Position): AnyEvent | undefined =>
   log.pages({ types: ['agent.started'], until, limit: 1 }, { reverse: true }).next().value?.[0];
 
-const runEndAfter = (log: EpisodeLog, after: Position): AnyEvent | undefined =>
+export const runEndAfter = (log: EpisodeLog, after: Position): AnyEvent | undefined =>
   log.pages({ types: RUN_ENDS, after, limit: 1 }).next().value?.[0];
 
 /** After a crash, the last moment on record. */
-const timeOfEnd = (log: EpisodeLog, end: AnyEvent): number =>
+export const timeOfEnd = (log: EpisodeLog, end: AnyEvent): number =>
   gapBetween(log, lastBoundary(log, (end.position - 1) as Position), end)?.from ??
   log.recordedAt(end.position) ??
   0;

@@ -21,6 +21,7 @@ import {
 import { namedPeriod } from './history-periods.ts';
 import { type PeriodLog, type PeriodQuestion, type Periods, periodsOf } from './periods.ts';
 import { endsEver } from './service-ends.ts';
+import { silencesIn, withSilences } from './silences.ts';
 
 function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
   const gap = gapAt(log, point);
@@ -51,7 +52,7 @@ export function* recordedProblems(
   const { periods } = known ?? (yield* periodsOf(log, { ...question, exposed: 'problems' }));
   return {
     downtimes: yield* downtimesIn(log, first, last),
-    conditions: worstFirst(episodes).map(
+    conditions: worstFirst(withSilences(episodes, yield* silencesIn(log, nameOf, first, last))).map(
       ({ entity: _entity, traffic: _traffic, isPartial: _isPartial, ...condition }) => condition,
     ),
     periods: periods.map((period) => namedPeriod(log, nameOf, period)),

@@ -25,6 +25,8 @@ export interface Item extends Consequence {
   readonly problem: Problem;
   /** The ID of a service or a peer, or else the subject as the host recorded it. */
   readonly subject: string | null;
+  /** See `began_by` of a condition. */
+  readonly beganBy?: string;
   readonly uplink?: { readonly device: string; readonly owner: string };
   readonly period?: Account['periods'][number] & { readonly label: string };
   /** The IDs of the hub and of its service, for a period at a hub. */
@@ -90,7 +92,7 @@ function itemOfCondition(condition: Account['conditions'][number], host: string,
     (code.startsWith('uplink-') && /^(\S+)(?: of peer (.+))?$/s.exec(subject ?? '')) || [];
   const kind = /^(service|traffic|tunnel|site)-/.test(code) ? 'service' : 'peer';
   const name = (device ? owner : subject) ?? undefined;
-  const id = name && roster.idOf(kind, name, { from });
+  const id = condition.subject_id ?? (name && roster.idOf(kind, name, { from }));
   const text = id
     ? condition.text.replace(`${kind} ${name}`, () => `${kind} ${roster.nameOf(id)}`)
     : condition.text;
@@ -99,6 +101,7 @@ function itemOfCondition(condition: Account['conditions'][number], host: string,
     problem: problemOf(code),
     subject: device ? subject : (id ?? subject),
     text: text.replace(/\.$/, '') + (times > 1 ? ` (${times} times)` : ''),
+    ...(condition.began_by && { beganBy: condition.began_by }),
     ...(device && { uplink: { device, owner: id ?? owner ?? host } }),
   };
 }

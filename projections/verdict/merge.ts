@@ -184,7 +184,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       const isOfPeer = cause.startsWith('peer-') && subject !== null && roster.has(subject);
       return { ...onHosts(run), ...(isOfPeer && { sites: [subject] }) };
     });
-  /** Both hosts report that their clocks differ. The wrong clock is the one that differs from more of the others. */
+  /** Both hosts report that their clocks differ. The wrong clock is the one that differs from more of the others, if they say so. */
   function clocks(run: Run): Head {
     const pairs = run.map(({ host, root }) => [
       host,
@@ -192,7 +192,9 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     ]);
     const all = [...new Set(pairs.flat())];
     const common = all.filter((site) => pairs.every((pair) => pair.includes(site)));
-    const sites = common.length > 0 ? common : all;
+    // The peers of a single reporter may each have another wrong time.
+    const isOwnWord = pairs.every((pair) => pair.length > 1 && pair[0] === common[0]);
+    const sites = common.length > 0 && !isOwnWord ? common : all;
     const isOver = spanOver(run).until !== null;
     const summary =
       sites.length === 1

@@ -3,6 +3,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause } from '../../events/time/period.ts';
 import type { Group } from './incidents.ts';
+import { timesOfOutage } from './outage-times.ts';
 import type { RosterIndex } from './roster.ts';
 import { spanIndex } from './span-index.ts';
 import {
@@ -16,7 +17,7 @@ import {
   spanOver,
   startOf,
 } from './spans.ts';
-import type { AffectedService, Evidence } from './story.ts';
+import type { Account, AffectedService, Evidence } from './story.ts';
 import { listText } from './story-text.ts';
 
 /** An incident as one host sees it. Its span is that of all its parts. */
@@ -30,6 +31,7 @@ export interface Draft extends Span {
   readonly sites: readonly string[];
   readonly summary: string;
   readonly detail: string | null;
+  readonly began_by?: string;
   readonly reports: Report[];
   readonly inferred: readonly Omit<AffectedService, 'name'>[];
 }
@@ -41,13 +43,15 @@ interface Loss extends Span {
   readonly peers: readonly string[];
   /** Gossip has lost the peer. Otherwise only the traffic has, which a closed port also causes. */
   readonly isSilent: boolean;
+  /** Set if the span is the time in which the host did not hear the peer. Other losses are dated by their detectors. */
+  readonly beganBy: string | undefined;
 }
 
 interface Outage {
   /** One site, or both ends of a link when neither is to blame. */
   readonly sites: readonly string[];
   /** The site's own record. */
-  readonly downtimes: (Span & { readonly cause: string })[];
+  readonly downtimes: NonNullable<Account['downtimes']>[number][];
   readonly losses: Loss[];
   readonly reports: Report[];
   from: string | null;
@@ -56,6 +60,8 @@ interface Outage {
 
 /** The causes of a time in which a host had no working agent, the gravest first. */
 const AGENT_ENDS: readonly Cause[] = ['agent_crashed', 'agent_paused', 'agent_stopped'];
+
+const HOST_RESET = 'the host lost power, or was reset';
 
 const beginTogether = (a: Span, b: Span): boolean =>
   a.from === null || b.from === null || Math.abs(startOf(a) - startOf(b)) <= MAX_ONSET_MS;
@@ -68,6 +74,13 @@ const coincide = (a: Loss, b: Loss): boolean =>
   (endTogether(a, b) ||
     isNear(startOf(a), startOf(b)) ||
     isNear(startOf(a.report.root), startOf(b.report.root)));
+
+/** A peer that was heard in between has had two outages. */
+function mayJoin(outage: Outage, span: Span | Loss): boolean {
+  const dated = [...outage.losses.filter(({ beganBy }) => beganBy), ...outage.downtimes];
+  const isDated = 'beganBy' in span && span.beganBy !== undefined && dated.length > 0;
+  return isDated ? dated.some((one) => distance(one, span) === 0) : mayFollow(outage, span);
+}
 
 /** The report has a period of a hub, which that hub's own account does not confirm. */
 export const isHearsay = ({ host, root }: Report): boolean => (root.hub?.id ?? host) !== host;
@@ -110,10 +123,12 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     !answered(site, when) && !unreachable.get(site)?.every(({ isAlive }) => isAlive);
   const losses = reports.flatMap((report): Loss[] => {
     const peers = lostPeers(report, roster);
-    const { host, from, root } = report;
+    const { host, root } = report;
+    const { beganBy } = root;
+    const { from } = beganBy ? root : report;
     const isSilent = root.cause === 'peer-unreachable';
     const { until } = isSilent ? root : report;
-    return peers.length === 0 ? [] : [{ report, host, peers, isSilent, from, until }];
+    return peers.length === 0 ? [] : [{ report, host, peers, isSilent, beganBy, from, until }];
   });
 
   function partnersOf(site: string, when: Span): readonly string[] {
@@ -194,20 +209,21 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     outageIndex.add(Object.assign(outage, spanOver([outage, span])));
     return outage;
   }
-  const at = (sites: readonly string[], span: Span): Outage | undefined =>
+  const at = (sites: readonly string[], span: Span | Loss): Outage | undefined =>
     outageIndex
       .near(span, DETECTION_SPREAD_MS)
-      .findLast((one) => one.sites.toSorted().join() === sites.toSorted().join() && mayFollow(one, span));
+      .findLast((one) => one.sites.toSorted().join() === sites.toSorted().join() && mayJoin(one, span));
 
-  for (const { host, cause, from, until, own } of downtimes) {
+  for (const { host, own, ...downtime } of downtimes) {
+    const { from, until } = downtime;
     const outage = extend(at([host], { from, until }), [host], { from, until });
-    outage.downtimes.push({ cause, from, until });
+    outage.downtimes.push(downtime);
     outage.reports.push(...own);
   }
 
   function explains(outage: Outage, loss: Loss): boolean {
     const isEnd = (site: string) => site === loss.host || loss.peers.includes(site);
-    if (!outage.sites.every(isEnd) || !mayFollow(outage, loss)) return false;
+    if (!outage.sites.every(isEnd) || !mayJoin(outage, loss)) return false;
     // A host's own agent needs a moment to find its exits again. That explains no earlier loss, and no lasting one.
     const isBrief = (down: Span) =>
       startOf(loss) >= startOf(down) - DETECTION_SPREAD_MS && endOf(loss) <= endOf(down) + MAX_ONSET_MS;
@@ -254,14 +270,21 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     const span = spanOver(
       end ? downtimes.filter(({ cause }) => isAgentEnd(cause)) : own.length === 0 ? downtimes : own,
     );
-    const until = end || silent.length === 0 ? span.until : spanOver(silent).until;
+    const detected = { ...span, until: end || silent.length === 0 ? span.until : spanOver(silent).until };
+    const times = timesOfOutage(detected, silent, end);
+    const { until } = times;
     const [is, has] = until === null ? ['is', 'has'] : ['was', 'had'];
     const told = (cause: string, summary: string, detail: string | null) =>
-      ({ cause, sites, summary, detail, from: span.from, until }) as const;
+      ({ cause, sites, summary, detail, ...times }) as const;
 
     if (downtime) {
       const summary = end || own.length > 0 ? `${name} ${is} down` : `on ${name}`;
-      return told(downtime.cause, summary, CAUSES[downtime.cause as Cause] ?? downtime.cause);
+      const isReset = downtimes.some((one) => one.cause === downtime.cause && one.is_host_reset);
+      return told(
+        downtime.cause,
+        summary,
+        isReset ? HOST_RESET : (CAUSES[downtime.cause as Cause] ?? downtime.cause),
+      );
     }
     const others = [...othersIn(own, site)].map(nameOf);
     const [first] = own as [Loss];

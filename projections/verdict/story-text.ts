@@ -57,6 +57,7 @@ export const fateLines = (
 interface Told {
   readonly kind: string;
   readonly time: string;
+  readonly began_by?: string;
   readonly until: string | null;
   readonly services: readonly (Omit<AffectedService, 'traffic'> & {
     readonly traffic: AffectedService['traffic'] | null;
@@ -71,11 +72,12 @@ export const briefFates = ({ services }: Told, maxNames: number): string =>
     { ...FATES, direct: 'NOT encrypted' },
   ).join('; ');
 
-/** `43 s` or `ongoing`. For drift it may be `repaired`. Undefined for a change and its lasting effect. */
-export function lengthOf({ kind, time, until }: Told): string | undefined {
+/** `43 s`, `40 s to 55 s` or `ongoing`. For drift it may be `repaired`. Undefined for a change and its lasting effect. */
+export function lengthOf({ kind, time, began_by, until }: Told): string | undefined {
   if (kind === 'change' || kind === 'plaintext') return undefined;
   if (until === null) return 'ongoing';
   const ms = Date.parse(until) - Date.parse(time);
+  if (began_by) return `${lengthText(Date.parse(until) - Date.parse(began_by))} to ${lengthText(ms)}`;
   if (kind !== 'repair') return lengthText(ms);
   return ms < 2_000 ? 'repaired' : `repaired after ${lengthText(ms)}`;
 }

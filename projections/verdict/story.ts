@@ -30,12 +30,17 @@ export interface Account {
     readonly since?: string;
     readonly until?: string | null;
     readonly times?: number;
+    readonly subject_id?: string;
+    /** Set if `since` and `until` are the times at which the subject was last heard, and heard again. The outage had begun by then. */
+    readonly began_by?: string;
   }[];
   /** Those that the host recorded. They may include those of its hubs, in place of `hubs`. */
   readonly periods: readonly (Lapse &
     Span & { readonly service_id: string; readonly service: string; readonly label?: string })[];
   /** The times without a working agent, or without a record. A host that is the entry of no service has no period for them. */
-  readonly downtimes?: readonly (Span & { readonly cause: string })[] | undefined;
+  readonly downtimes?:
+    | readonly (Span & { readonly cause: string; readonly is_host_reset?: true })[]
+    | undefined;
   /** The account says nothing about any later time. */
   readonly ends_at?: string | undefined;
   /** The present only. `isAlive`: the peer refuses this host, or another member hears it. */
@@ -76,6 +81,8 @@ export interface ClusterIncident extends Incident {
   /** `hq is down`, or `on hq`. `text` joins it with the detail. */
   readonly summary: string;
   readonly detail: string | null;
+  /** Of an outage of an idle site, which began between `from` and this time. */
+  readonly began_by?: string;
   readonly services: readonly AffectedService[];
   /** Every condition and period of the incident, each with the member that reports it. */
   readonly consequences: readonly (Consequence & { readonly host: string })[];

@@ -17,6 +17,8 @@ export interface Entry {
    */
   readonly kind: (typeof ENTRY_KINDS)[number];
   readonly time: string;
+  /** The outage of an idle site began between `time` and this one. */
+  readonly began_by?: string;
   /** Null while it lasts. A change ends at its time. */
   readonly until: string | null;
   readonly severity: Severity;
@@ -90,11 +92,12 @@ export function timelineOf(
     return next && Date.parse(next.time) - Date.parse(from) < WRITE_MS ? next.time : from;
   }
   function ofIncident(one: Merged): Entry {
-    const { from, until, severity, cause, site_ids, services, consequences } = one.incident;
+    const { from, began_by, until, severity, cause, site_ids, services, consequences } = one.incident;
     return {
       ...{
         kind: kindOf(one),
         time: from === null ? since : behindChange(from, cause),
+        ...(began_by && { began_by }),
         until,
         severity,
         cause,

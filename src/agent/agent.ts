@@ -24,6 +24,7 @@ import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
 import { createRunRecord } from './run-record.ts';
+import { wireSilences } from './silences.ts';
 import { createTimeWatch } from './time-watch.ts';
 import { Unwinding } from './unwinding.ts';
 
@@ -89,6 +90,7 @@ async function assemble(
   const decisions = wireDecisions(core, peering, enforcement.networks);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
+  const silences = wireSilences(core, engines, enforcement.record);
   const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
 
   const { identity, version, damper } = core;
@@ -114,6 +116,7 @@ async function assemble(
   const time = createTimeWatch({ ...core, record: enforcement.record });
   const recordStop = (reason: string): void => {
     time.stop(core.record);
+    silences.stop();
     conditions.stop();
     damper.stop();
     run.stop(reason);
@@ -121,6 +124,7 @@ async function assemble(
   await undo.start('damper', damper);
   run.start({ version, node: process.version, kernel: release() }, settings.given);
   time.start();
+  silences.start();
   try {
     const { port } = await undo.start('API', api);
     decisions.watchLicense();

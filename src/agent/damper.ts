@@ -35,9 +35,14 @@ const pass = (topic: string): Rule => ({ topic, free: 20, sets: 'pass' });
 /** One outage can take four switches, with those of a standby. */
 const SWITCH: Rule = { topic: 'paths', free: 12, sets: 'paths' };
 
+/** Each event has its own times, so none is written again. */
+const SILENCE: Rule = { topic: 'silence', free: 6 };
+
 const RULES: Partial<Record<EventType, Rule>> = {
   'peer.unreachable': outage('contact'),
   'peer.reachable': outage('contact'),
+  'peer.silence_began': SILENCE,
+  'peer.silence_ended': SILENCE,
   'service.unreachable': outage('contact'),
   'service.standby_only': outage('contact'),
   'service.reachable': outage('contact'),
@@ -69,7 +74,7 @@ const ruleOf = (event: AnyNewEvent): Rule | undefined => {
 
 /** Damping begins with a recovery, so a program that knows no summaries sees one long outage. */
 const beginsOutage = ({ type }: AnyNewEvent): boolean =>
-  /\.(unreachable|passed_by|tunnel_down|(tunnel_)?standby_only)$/.test(type);
+  /\.(unreachable|silence_began|passed_by|tunnel_down|(tunnel_)?standby_only)$/.test(type);
 
 /** Events of one entity and topic, with no pause of `CALM_MS` between them. */
 interface Series {

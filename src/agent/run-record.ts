@@ -75,6 +75,9 @@ export function createRunRecord(paths: MarkPaths, deps: RunRecordDeps) {
       const crash: AnyNewEvent[] = isRunning(lastBoundary(log, log.head))
         ? [{ type: 'agent.crashed', entity, data: { last_alive_at: isoTime(lastAlive()) } }]
         : [];
+      // The mark in memory outlives a crash of the agent.
+      if (crash.length > 0 && paths.memory !== undefined && readMark(paths.disk) && !readMark(paths.memory))
+        crash.push({ type: 'host.reset', entity, data: {} });
       const previous = settingsAt(log)?.data.settings ?? null;
       const configured: AnyNewEvent[] = isDeepStrictEqual(settings, previous ?? {})
         ? []

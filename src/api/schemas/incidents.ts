@@ -1,6 +1,12 @@
 import { Type } from 'typebox';
 import { Nullable, strict, Time } from './fields.ts';
 
+export const BeganBy = Type.Optional(
+  Type.With(Time, {
+    description: 'For the outage of an idle site: it began after the time given, and by this time.',
+  }),
+);
+
 const part = {
   cause: Type.String({ description: 'The code of a condition, or the cause of a period.' }),
   text: Type.String(),
@@ -49,6 +55,7 @@ const ClusterIncident = Type.Object(
     }),
     site_ids: Type.Array(Type.String(), { description: 'The IDs of `sites`.' }),
     summary: Type.String({ description: '`text` without the detail.' }),
+    began_by: BeganBy,
     detail: Nullable(Type.String()),
     services: Type.Array(AffectedService),
     consequences: Type.Array(Type.Object({ host: Type.String(), ...part }, strict)),

@@ -4,7 +4,7 @@ import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { ENTRY_KINDS } from '../../../projections/verdict/timeline.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { Hubs } from './hubs.ts';
-import { AffectedService, Missing, severity } from './incidents.ts';
+import { AffectedService, BeganBy, Missing, severity } from './incidents.ts';
 import { Problems } from './questions.ts';
 
 const Texts = (description: string) => Type.Array(Type.String(), { description });
@@ -119,6 +119,7 @@ export const ClusterTimeline = Type.Object(
               "the agent repaired. `unknown`: a stretch that a host's log has lost.",
           }),
           time: Time,
+          began_by: BeganBy,
           until: span.until,
           severity,
           cause: Type.String({

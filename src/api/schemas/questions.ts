@@ -278,6 +278,13 @@ export const Problems = Type.Object(
           ...Type.Pick(ConditionEnded, ['code', 'severity', 'subject', 'text', 'times']).properties,
           since: Time,
           until: Nullable(Time, { description: 'Null while ongoing.' }),
+          began_by: Type.Optional(
+            Type.With(Time, {
+              description:
+                'For a peer that was not heard from `since` until `until`: the outage had begun by then.',
+            }),
+          ),
+          subject_id: Type.Optional(Type.String()),
         },
         strict,
       ),
@@ -288,9 +295,18 @@ export const Problems = Type.Object(
     ),
     periods: Type.Array(Period, { description: 'The periods in which services were not carried.' }),
     downtimes: Type.Optional(
-      Type.Array(Type.Pick(Period, ['cause', 'from', 'until'], strict), {
-        description: 'The times without a working agent, or without a reliable record.',
-      }),
+      Type.Array(
+        Type.Object(
+          {
+            ...Type.Pick(Period, ['cause', 'from', 'until']).properties,
+            is_host_reset: Type.Optional(Type.Literal(true)),
+          },
+          strict,
+        ),
+        {
+          description: 'The times without a working agent, or without a reliable record.',
+        },
+      ),
     ),
     services: Type.Optional(
       Type.Array(Type.Object({ name: Type.String(), peers: Type.Array(Type.String()) }, strict), {

@@ -362,6 +362,8 @@ export interface TproxyStats {
         /** The open links at the API's port of either host. Absent: none. */
         readonly apiLinks?: number;
         readonly phase?: Phase;
+        /** Since the peer's last authenticated frame over TCP or KCP, ms. Absent: never. */
+        readonly heardAgo?: number;
         /** This side's sending, sampled: seconds behind. */
         readonly path?: {
           readonly rttMs: number;

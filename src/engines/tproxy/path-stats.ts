@@ -100,12 +100,14 @@ export function statsByPeer(
       );
       const up = current.map((key) => relay.carriers[key]).filter((one) => one?.phase === 'up');
       const apiLinks = links.reduce((sum, one) => sum + (one.apiLinks ?? 0), 0);
+      const heardAgo = Math.min(...links.flatMap((one) => one.heardAgo ?? []));
       // A former path counts until the new ones have had time to be tried. They may still be down from an earlier outage.
       const judged = [...current, ...known.filter((key) => lately.has(key))];
       carriers[peerId] = {
         ...sumsOf(links, LINK_COUNTS),
         calledBack: up.length > 0 ? up.every((one) => one?.calledBack) : links.some((one) => one.calledBack),
         ...(apiLinks > 0 && { apiLinks }),
+        ...(Number.isFinite(heardAgo) && { heardAgo }),
         phase: best(judged.map((key) => relay.carriers[key]?.phase)),
         path: { rttMs: 0, leastRttMs: 0, ...measured, ...bytes },
       };

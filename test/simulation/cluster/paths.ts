@@ -158,6 +158,12 @@ export class PeerPaths {
     return BEST_FIRST.find((phase) => phases.includes(phase)) ?? 'probing';
   }
 
+  get heardAgo(): number | undefined {
+    const { now } = this.#host.world.time;
+    const ages = this.#usable.flatMap((path) => this.#judgeOf(path).evidence(now).heardAgo ?? []);
+    return ages.length === 0 ? undefined : Math.min(...ages);
+  }
+
   reports(): PathReport[] {
     const { now } = this.#host.world.time;
     const carrying = this.#carrying(now);

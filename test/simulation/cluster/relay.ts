@@ -88,11 +88,12 @@ export function createRelay(
           ...services[serviceId],
           [side]: countersOf(serviceId, side),
         };
-    const carrierOf = ({ phase, isCalledBack, isOnFallback }: PeerPaths) => ({
+    const carrierOf = (peer: PeerPaths) => ({
       ...NO_LINKS,
-      phase,
-      calledBack: isCalledBack,
-      ...(isOnFallback && phase === 'up' && { apiLinks: 1 }),
+      phase: peer.phase,
+      heardAgo: peer.heardAgo,
+      calledBack: peer.isCalledBack,
+      ...(peer.isOnFallback && peer.phase === 'up' && { apiLinks: 1 }),
     });
     return {
       ...NO_STATS,

@@ -28,7 +28,7 @@ Json FlowDetail(const ServiceCounters& of) {
           {"broken", of.broken}};
 }
 
-Json CarrierStats(const PathCounters& of) {
+Json CarrierStats(const PathCounters& of, int64_t now_us) {
   const Json path{{"rttMs", Millis(of.rtt_us)},
                   {"leastRttMs", Millis(of.least_rtt_us)},
                   {"bytesSent", of.sent},
@@ -44,6 +44,8 @@ Json CarrierStats(const PathCounters& of) {
             {"phase", NameOf(of.tcp.phase())},
             {"path", path}};
   if (of.port.api_links > 0) json.Set("apiLinks", of.port.api_links);
+  const int64_t heard_at = std::max<int64_t>(of.tcp.proven_at(), of.datagrams.proven);
+  if (heard_at != 0) json.Set("heardAgo", std::max<int64_t>(now_us - heard_at, 0) / 1000);
   return json;
 }
 
@@ -203,7 +205,7 @@ Json Counters::Stats(int64_t now_us) const {
   }
   Json activity = Json::Object(), recent = Json::Array();
   for (const auto& [id, counters] : peers_) {
-    carriers.Set(id, CarrierStats(*counters));
+    carriers.Set(id, CarrierStats(*counters, now_us));
     if (counters->in_use != 0 && now_us - counters->in_use < path::kDownUs) recent.Push(id);
     if (id.find('/') != std::string::npos) activity.Set(id, PathActivity(*counters, now_us));
   }

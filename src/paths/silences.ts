@@ -1,0 +1,92 @@
+/**
+ * Records the times in which this host did not hear a peer with which it has a service. The events say when the peer was last heard and
+ * heard again, and not when a detector fired. It sends nothing, and writes only after probes have gone unanswered.
+ */
+import type { Clock } from '../../events/clock.ts';
+import type { AnyNewEvent } from '../../events/envelope.ts';
+import { type Recurring, recurring } from '../../events/recurring.ts';
+
+/** What the engines know of a peer now. */
+export interface Contact {
+  readonly peerId: string;
+  /** Since its last authenticated packet on any transport, ms. Null: it was never heard. */
+  readonly heardAgoMs: number | null;
+  readonly tunnel: 'works' | 'fails' | 'unknown';
+  readonly tcpFails: boolean;
+}
+
+/** Times are monotonic. */
+export interface Hearing {
+  readonly heardAt: number;
+  /** Since when its probes have failed, without a packet of the peer. */
+  readonly noticedAt?: number;
+  readonly isRecorded?: true;
+  /** The peer was heard although the tunnel fails, so the tunnel alone proves no silence. */
+  readonly isUdpClosed?: boolean;
+}
+
+const LOOK_MS = 1_000;
+/** Two further looks. A switch between uplinks takes less. */
+const CONFIRMED_MS = 1_900;
+/** The engines date one packet a little differently at each look. */
+const JITTER_MS = 100;
+
+/** Pure. */
+export function nextHearing(
+  before: Hearing | undefined,
+  { peerId: entity, heardAgoMs, tunnel, tcpFails }: Contact,
+  now: number,
+): { readonly hearing: Hearing | undefined; readonly event?: AnyNewEvent } {
+  const heardAt = now - (heardAgoMs ?? Number.POSITIVE_INFINITY);
+  if (before === undefined && heardAgoMs === null) return { hearing: undefined };
+  const ages = (hearing: Hearing) => ({
+    heard_ago_ms: Math.round(now - hearing.heardAt),
+    noticed_ago_ms: Math.round(now - (hearing.noticedAt ?? now)),
+  });
+  const isHeard = before === undefined || heardAt > before.heardAt + JITTER_MS;
+  if (isHeard && before?.noticedAt !== undefined) {
+    const hearing = { heardAt, isUdpClosed: tunnel === 'fails' };
+    if (!before.isRecorded) return { hearing };
+    // The first packet came after the last look.
+    const data = { ...ages(before), ended_ago_ms: Math.round(Math.max(now - heardAt, LOOK_MS / 2)) };
+    return { hearing, event: { type: 'peer.silence_ended', entity, data } };
+  }
+  const known = { ...before, heardAt: isHeard ? heardAt : before.heardAt };
+  if (known.isRecorded) return { hearing: known };
+  const isUdpClosed = known.isUdpClosed === true && tunnel !== 'works';
+  if (!tcpFails && (tunnel !== 'fails' || isUdpClosed))
+    return { hearing: { heardAt: known.heardAt, isUdpClosed } };
+  const hearing = { noticedAt: now, ...known };
+  if (tunnel !== 'fails' || now - hearing.noticedAt < CONFIRMED_MS) return { hearing };
+  return {
+    hearing: { ...hearing, isRecorded: true },
+    event: { type: 'peer.silence_began', entity, data: ages(hearing) },
+  };
+}
+
+export interface SilenceWatchDeps {
+  readonly clock: Pick<Clock, 'monotonic' | 'after'>;
+  readonly contacts: () => readonly Contact[];
+  /** Must not throw. */
+  readonly record: (events: readonly AnyNewEvent[]) => void;
+}
+
+export function createSilenceWatch({ clock, contacts, record }: SilenceWatchDeps): Recurring {
+  let hearings = new Map<string, Hearing>();
+  return recurring(clock, LOOK_MS, () => {
+    const [before, now] = [hearings, clock.monotonic()];
+    hearings = new Map();
+    const present = contacts();
+    const listed = new Set(present.map(({ peerId }) => peerId));
+    // A silence ends with the last service to its peer.
+    const gone = [...before].flatMap(([peerId, { isRecorded }]): Contact | [] =>
+      isRecorded && !listed.has(peerId) ? { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } : [],
+    );
+    const events = [...present, ...gone].flatMap((contact) => {
+      const { hearing, event } = nextHearing(before.get(contact.peerId), contact, now);
+      if (hearing !== undefined && listed.has(contact.peerId)) hearings.set(contact.peerId, hearing);
+      return event ?? [];
+    });
+    if (events.length > 0) record(events);
+  });
+}
