@@ -60,6 +60,7 @@ const EXEMPT = [
   // Runs once after a fork, while no agent runs, and copies all of the log.
   'events/log/rewind.ts',
   // Not on the log. The tests in `test/unit/measurements` hold these files to their budget.
+  'src/measurements/access/ledger.ts',
   'src/measurements/file.ts',
   'src/measurements/routes/ledger.ts',
   // Reads no table.
