@@ -263,7 +263,7 @@ export function createFirewallReconciler(
         return;
       }
       for (const { family, name } of [...TABLES, GAP_TABLE]) await kernel.nft.deleteTable(family, name);
-      const { known } = await look();
+      const { known } = await readIpFamilies(kernel);
       await applyRouting(kernel, planRouting([], false, await observeRouting(kernel, known)));
       await restoreSysctls(kernel, memory, 'uninstall');
     },
