@@ -8,6 +8,7 @@ import { withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
 import { blockedAfter } from '../../projections/sites/blocked.ts';
+import { isForInternet } from '../../projections/sites/internet.ts';
 import type { SitesView } from '../../projections/views.ts';
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
@@ -75,7 +76,7 @@ function routingFrom(
   const byId = new Map(
     services.map(({ id, source_peer_id, routes }) => [
       id,
-      routes.some(hasSite)
+      routes.some((route) => hasSite(route) || isForInternet(route))
         ? routes.flatMap((route) => matchesIn(view, members.get(source_peer_id) ?? source_peer_id, route))
         : routes,
     ]),

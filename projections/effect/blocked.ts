@@ -7,8 +7,8 @@ import { isNarrowed } from '../../events/net/route-choice.ts';
 import { BLOCKED_NAME } from '../../events/sites.ts';
 import { UNDECLARED } from '../desired/declared-networks.ts';
 import { blockedAt } from '../sites/blocked.ts';
-import type { PeerView, SitesView } from '../views.ts';
-import type { Routing } from './routing.ts';
+import type { PeerView, SitesView, Views } from '../views.ts';
+import { type Routing, routingOf } from './routing.ts';
 
 type Peer = Pick<PeerView, 'id' | 'name' | 'membership' | 'site_id'> &
   Partial<Pick<PeerView, 'agent_version'>>;
@@ -50,3 +50,6 @@ export function withBlocked(
   });
   return [...routing, ...blocking];
 }
+
+export const routingWithBlocked = (views: Views): Routing =>
+  withBlocked(routingOf(views), views.sites(), () => views.peers.list());

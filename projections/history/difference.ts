@@ -3,8 +3,9 @@ import type { Effect } from '../../events/effect.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { checkForm, isChecked } from '../../events/gate/gate.ts';
 import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
+import { routingWithBlocked } from '../effect/blocked.ts';
 import { effectOf, type Networks } from '../effect/effect.ts';
-import { routingOf, withoutPeerNames } from '../effect/routing.ts';
+import { withoutPeerNames } from '../effect/routing.ts';
 import type { Fold } from '../fold.ts';
 import { numberClass } from '../folds/routes.ts';
 import { PROJECTION_NAMES } from '../projection-names.ts';
@@ -114,7 +115,8 @@ export async function compareMoments(
     const difference = { from: summaryOf(from), to: summaryOf(to), changes };
     if (moments.effect === undefined) return difference;
     const { networks, namesPeers } = moments.effect;
-    const routed = ({ fold }: Past) => (namesPeers ? routingOf(fold) : withoutPeerNames(routingOf(fold)));
+    const routed = ({ fold }: Past) =>
+      namesPeers ? routingWithBlocked(fold) : withoutPeerNames(routingWithBlocked(fold));
     return { ...difference, effect: yield* effectOf(routed(from), routed(to), networks) };
   }
   return inSlices(comparing(), log.signal);

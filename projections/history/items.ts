@@ -69,8 +69,8 @@ export function* itemsOf(state: ReplayedState, nameOf: Names): Items {
     const { sites = [], site_layout, access_rules = [], ...cluster } = state.cluster;
     yield item('cluster', 'cluster', 'cluster', cluster, ['any cluster']);
     // The changes of networks and gateways are listed with the peers.
-    for (const { id, name, shared_address } of sites)
-      yield item('cluster', id, `site ${name}`, { id, name, shared_address }, [id]);
+    for (const { networks: _networks, gateways: _gateways, ...row } of sites)
+      yield item('cluster', row.id, `site ${row.name}`, row, [row.id]);
     if (site_layout) yield item('cluster', 'sites', 'layout of the sites', site_layout, ['sites']);
     const siteName = (site: string) => sites.find(({ id }) => id === site)?.name;
     for (const { key, id, created_at: _, ...row } of access_rules)

@@ -1,7 +1,7 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
-import { withBlocked } from '../../projections/effect/blocked.ts';
-import { type Routing, routingOf } from '../../projections/effect/routing.ts';
+import { routingWithBlocked } from '../../projections/effect/blocked.ts';
+import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import { isStaged, stageViews } from './staged-views.ts';
 
@@ -20,9 +20,6 @@ export class DryRun extends Error {
   }
 }
 
-const stateOf = (views: Views): Routing =>
-  withBlocked(routingOf(views), views.sites(), () => views.peers.list());
-
 export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<DryRun> {
   const routed: AnyNewEvent[] = [];
   yield* forEachOf(events, (event) => {
@@ -30,5 +27,5 @@ export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<Dr
   });
   const staged = stageViews(views);
   yield* staged.staging(routed);
-  return new DryRun(events.length, stateOf(views), stateOf(staged.views));
+  return new DryRun(events.length, routingWithBlocked(views), routingWithBlocked(staged.views));
 }

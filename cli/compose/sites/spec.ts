@@ -5,6 +5,7 @@
 import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
 import { isNarrowed } from '../../../events/net/route-choice.ts';
 import { ALL_SITES, type BranchReach } from '../../../events/sites.ts';
+import { isForInternet } from '../../../projections/sites/internet.ts';
 import {
   linkName,
   SITE_ROUTE_PRIORITY,
@@ -54,7 +55,7 @@ export function matchesIn<Route extends RouteSpec>(
   entry: string,
   route: Route,
 ): readonly Route[] {
-  if (!hasSite(route)) return [route];
+  if (!hasSite(route) && !isForInternet(route)) return [route];
   const row = { ...route, source_site_id: route.source_site, dest_site_id: route.dest_site };
   return matchesAmong([row], { sites: () => sites }, entry as PeerId);
 }
