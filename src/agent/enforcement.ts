@@ -234,9 +234,8 @@ export function wireEnforcement(
         gossip.onPathsChanged(() => usesRoles(views) && networkWatch.refresh()),
       );
       projections.bus.on('changed', (name) => {
-        if (name === 'peers') for (const watch of [networkWatch, innerWatch]) watch.refresh();
-        if (name === 'services') networkWatch.refresh();
-        if (name === 'firewall') innerWatch.refresh();
+        if (name === 'peers' || name === 'services') networkWatch.refresh();
+        if (name === 'peers' || name === 'firewall') innerWatch.followConfiguration();
         if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);

@@ -1,5 +1,6 @@
 /** Follows the host's inner networks (desired-state/inner-networks.ts), and remembers them across a boot. */
 import { isIP } from 'node:net';
+import { isDeepStrictEqual } from 'node:util';
 import type { Cidr, PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { splitAddress } from '../../events/net/address.ts';
@@ -72,7 +73,8 @@ async function readHops({ rt }: InnerNetworkDeps['kernel']): Promise<Hop[]> {
 function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'delivered', readonly Cidr[]> {
   const self = views.peers.get(local);
   const { guarded, entries, refusing } = relevantServices(views, local);
-  const onward = networkIndex(serversOf(views, [...entries, ...refusing]).map(({ cidr }) => cidr));
+  const carriedOn = guarded.length > 0 ? [...entries, ...refusing] : [];
+  const onward = networkIndex(serversOf(views, carriedOn).map(({ cidr }) => cidr));
   const servers = serversOf(views, guarded).map(({ cidr }) => cidr);
   return {
     uplinks: uplinksOf(self ?? {}).map(({ device }) => device),
@@ -99,18 +101,24 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
   let restsUntil = 0;
   let unknown: readonly Cidr[] = [];
   let unrouted: readonly Cidr[] = [];
+  let last: { readonly hops: readonly Hop[]; readonly declared: Declared } | undefined;
+
+  function derive(hops: readonly Hop[]): void {
+    const declared = declaredFor(views, localPeer);
+    if (hops === last?.hops && isDeepStrictEqual(declared, last.declared)) return;
+    const found = innerNetworks(networks.current(), hops, declared);
+    last = { hops, declared };
+    unrouted = unroutedNetworks(declared.site, found, hops);
+    unknown = unknownNetworks(declared.delivered, found, hops).filter((cidr) => !unrouted.includes(cidr));
+    networks.set(found);
+    defaults.set(defaultRoutes(defaults.current(), found, hops, declared));
+  }
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
-      const hops = await readHops(kernel);
-      const declared = declaredFor(views, localPeer);
-      const found = innerNetworks(networks.current(), hops, declared);
-      unrouted = unroutedNetworks(declared.site, found, hops);
-      unknown = unknownNetworks(declared.delivered, found, hops).filter((cidr) => !unrouted.includes(cidr));
+      derive(await readHops(kernel));
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
-      networks.set(found);
-      defaults.set(defaultRoutes(defaults.current(), found, hops, declared));
       const text = JSON.stringify(networks.current());
       if (text !== (memory.get() ?? '[]')) await memory.set(text);
     } catch (error) {
@@ -135,7 +143,15 @@ export function createInnerNetworkWatch(deps: InnerNetworkDeps) {
     unknown: () => unknown,
     /** The networks of this site that the guard blocks, because they have no route. */
     unrouted: () => unrouted,
-    refresh,
+    /** Uses the routes of the last read, so that the guard gets its uplinks in the same pass as a new service's rules. */
+    followConfiguration(): void {
+      refresh();
+      try {
+        if (last) derive(last.hops);
+      } catch {
+        // The next read reports the error.
+      }
+    },
     start(): Promise<void> {
       // IPv4 reports no routes that go with their link or address.
       unwatch = kernel.watch(({ subsystem, overrun }) => {
