@@ -68,7 +68,22 @@ async function missingRows(path: string, essential: readonly string[]): Promise<
     : [`${FILES.report} lacks ${counted(count, 'row')} of changes or plaintext that the histories have`];
 }
 
-const figuresOf = ({ collector, exported_at, since, until, services, records, lacking }: ReportSummary) => ({
+const figuresOf = ({
+  collector,
+  exported_at,
+  since,
+  until,
+  opening,
+  services,
+  records,
+  lacking,
+}: ReportSummary) => ({
+  opening: opening && {
+    ...opening,
+    readable: opening.readable.map(({ causes: _, ...figures }) => figures),
+    rules: opening.rules.map(({ text: _, ...figures }) => figures),
+    routes: opening.routes.map(({ flows: _, ...figures }) => figures),
+  },
   ...{ collector, exported_at, since, until, services, records },
   lacking: lacking.map(({ reason: _, ...stretch }) => stretch),
 });
@@ -120,6 +135,7 @@ export async function checkReport(
       report.files.get(FILES.periods) ?? [],
       PERIOD_COLUMNS.length - 1,
     ),
+    [FILES.availability]: !differing.includes(FILES.availability),
     [FILES.routes]: hasRoutes,
   };
   const faults = Object.entries(passed).flatMap(([name, isPassed]) => (isPassed ? [] : edited(name)));

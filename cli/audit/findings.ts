@@ -162,7 +162,7 @@ async function readMember(record: MemberRecord & { readonly log: LogReader }, ra
 }
 
 /** Overlapping stretches become one, with the reason of the earliest. */
-function joined<One extends Stretch>(stretches: readonly One[]): readonly One[] {
+export function joined<One extends Stretch>(stretches: readonly One[]): readonly One[] {
   const all: One[] = [];
   for (const one of stretches.toSorted((a, b) => a.from - b.from)) {
     const last = all.at(-1);

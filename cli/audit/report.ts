@@ -1,5 +1,5 @@
 /** The files of a bundle's report. All but `routes.csv` follow from its records. */
-import { FILES, jsonFile } from '../../events/audit/bundle.ts';
+import { BUNDLE_FORMAT, FILES, jsonFile } from '../../events/audit/bundle.ts';
 import { unheardText } from '../../events/audit/extent.ts';
 import { type EventBody, statedLoss } from '../../events/audit/format.ts';
 import { MARK, periodRow } from '../../events/audit/report.ts';
@@ -40,7 +40,8 @@ import { counted } from '../text/audit-verdict.ts';
 import type { Findings, MemberFindings, ReportPeriod as Period } from './findings.ts';
 import type { ImportedHistory } from './history.ts';
 import { asUnreadable, type Records } from './records.ts';
-import { lackingIn, periodLines, summaryOf } from './summary.ts';
+import { availabilityLines } from './sites.ts';
+import { lackingIn, openingOf, periodLines, summaryOf } from './summary.ts';
 
 /** The measured use of an entry's routes, or the reason why there is none. */
 export type Usage = Answer<'GET /v1/usage/routes'>['routes'] | string;
@@ -186,7 +187,13 @@ export const redatedIn = ({ members, range }: Findings) =>
 export const redatedText = ({ name, events, from, until }: ReturnType<typeof redatedIn>[number]): string =>
   `${name} has changed the times of ${counted(events, 'event')} between ${utcText(from)} and ${utcText(until)}. The report also counts the plaintext at the original times`;
 
-export function reportOf(findings: Findings, records: Records, period: Period): Report {
+/** @param format that of the bundle */
+export function reportOf(
+  findings: Findings,
+  records: Records,
+  period: Period,
+  format = BUNDLE_FORMAT,
+): Report {
   const changes = changeRows(findings.own, records.own, period);
   const incidents = storyOf(findings.collected, findings.merged)
     .incidents.filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
@@ -208,7 +215,8 @@ export function reportOf(findings: Findings, records: Records, period: Period): 
     a < b ? -1 : Number(a > b),
   );
   const lineOf = (row: Partial<Row>): string => spreadsheetRow(cellsOf(row));
-  const summary = summaryOf(findings, records.own.report.header.exported_at);
+  const opening = format === BUNDLE_FORMAT ? openingOf(findings) : undefined;
+  const summary = summaryOf(findings, records.own.report.header.exported_at, opening);
   return {
     summary,
     essential: [...changes, ...ofMembers.filter(({ Type }) => Type === 'traffic.direct')].map(lineOf),
@@ -216,6 +224,7 @@ export function reportOf(findings: Findings, records: Records, period: Period): 
       [FILES.page, [reportPage(summary)]],
       [FILES.summary, [jsonFile(summary)]],
       [FILES.periods, periodLines(findings)],
+      ...(opening ? [[FILES.availability, availabilityLines(opening.sites)] as const] : []),
       // The notes about the report itself come first.
       [FILES.report, [REPORT_HEAD, ...[...noteRows(findings, records, period), ...dated].map(lineOf)]],
     ]),

@@ -1,14 +1,17 @@
 /** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
 import { spreadsheetRow } from '../../events/audit/report-rows.ts';
-import type { ReportSummary } from '../../events/audit/summary.ts';
+import type { Opening, ReportSummary } from '../../events/audit/summary.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Claim, Traffic } from '../../projections/history/service-times.ts';
+import { termsIn } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
 import { fateLines } from '../../projections/verdict/story-text.ts';
 import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
+import { grantsOf } from './grants.ts';
+import { indexSites, readableOf, sitesOf } from './sites.ts';
 
 /** Only the last one is wording. */
 export const PERIOD_COLUMNS = [
@@ -73,7 +76,17 @@ export const lackingIn = ({ members }: Findings): ReportSummary['lacking'] =>
     })),
   );
 
-export function summaryOf(findings: Findings, exported_at: string): ReportSummary {
+export function openingOf(findings: Findings): Opening {
+  const terms = termsIn(findings.own);
+  const index = indexSites(findings, terms);
+  return {
+    sites: sitesOf(findings, terms, index),
+    readable: readableOf(findings, terms, index),
+    ...grantsOf(findings, terms, index),
+  };
+}
+
+export function summaryOf(findings: Findings, exported_at: string, opening?: Opening): ReportSummary {
   const { collected, merged, members, range } = findings;
   const { nameOf } = indexRoster(collected.roster);
   const timeline = timelineOf(collected, MAX_ENTRIES, merged);
@@ -90,6 +103,7 @@ export function summaryOf(findings: Findings, exported_at: string): ReportSummar
       since: isoTime(range.from),
       until: isoTime(range.until),
     },
+    ...(opening && { opening }),
     services: totalsOf(findings),
     records: members.map(({ peer_id, name, leftAt, record }) => ({
       ...{ peer_id, name, left_at: leftAt },

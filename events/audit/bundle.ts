@@ -4,7 +4,9 @@ import { Value } from 'typebox/value';
 import { PeerIdField, TimestampField } from '../catalogue/fields.ts';
 import { parseBounded } from '../json-limits.ts';
 
-export const BUNDLE_FORMAT = 'arctic-bundle/2';
+export const BUNDLE_FORMAT = 'arctic-bundle/3';
+/** Of 1.10. Its report has no figures by site. */
+export const SECOND_FORMAT = 'arctic-bundle/2';
 /** Of 1.9. It has no copies, and of the report only `report.csv`. */
 export const FIRST_FORMAT = 'arctic-bundle/1';
 /** Every file of the archive is in this directory. */
@@ -16,11 +18,15 @@ export const FILES = {
   page: 'report.html',
   summary: 'report.json',
   periods: 'periods.csv',
+  availability: 'availability.csv',
   sums: 'SHA256SUMS',
   seal: 'seal.json',
 } as const;
 
-const SINCE_SECOND_FORMAT: readonly string[] = [FILES.page, FILES.summary, FILES.periods];
+const LACKING: Readonly<Record<string, readonly string[]>> = {
+  [FIRST_FORMAT]: [FILES.page, FILES.summary, FILES.periods, FILES.availability],
+  [SECOND_FORMAT]: [FILES.availability],
+};
 
 const Nullable = <Schema extends Type.TSchema>(schema: Schema) => Type.Union([schema, Type.Null()]);
 const Text = Type.String({ maxLength: 2_000 });
@@ -45,7 +51,7 @@ const FirstIndex = Type.Object({
 });
 const Index = Type.Object({
   ...FirstIndex.properties,
-  format: Type.Literal(BUNDLE_FORMAT),
+  format: Type.Enum([SECOND_FORMAT, BUNDLE_FORMAT]),
   /** The version of the program that computed the report. */
   written_by: Type.String({ pattern: '^\\d{1,6}\\.\\d{1,6}\\.\\d{1,6}[\\w.+-]{0,40}$' }),
   /** The records that a full member has kept (copy-file.ts). */
@@ -55,7 +61,7 @@ export type BundleIndex = Readonly<Omit<Static<typeof Index>, 'format'> & { form
 
 /** Every file that a bundle with this index must have. */
 export const filesOf = ({ format, members, copies }: BundleIndex): readonly string[] => [
-  ...Object.values(FILES).filter((name) => format !== FIRST_FORMAT || !SINCE_SECOND_FORMAT.includes(name)),
+  ...Object.values(FILES).filter((name) => !LACKING[format]?.includes(name)),
   ...[...members, ...copies].flatMap(({ file }) => file ?? []),
 ];
 

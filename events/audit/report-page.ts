@@ -4,31 +4,12 @@
  * Later releases compare the pages of this bundle format with this function, byte for byte. So it imports no wording, and a change
  * of its output needs a new format.
  */
+import { type Html, html, lengthOf, lengthText, note, short, table, timeText } from './html.ts';
+import { opening } from './report-opening.ts';
 import type { ReportSummary } from './summary.ts';
 
 type Entry = ReportSummary['timeline'][number];
 type Service = ReportSummary['services'][number];
-
-/** Markup. Every other value is escaped on its way into the page. */
-class Html {
-  readonly text: string;
-  constructor(text: string) {
-    this.text = text;
-  }
-}
-type Content = Html | string | false | null | readonly Content[];
-
-function render(content: Content): string {
-  if (content instanceof Html) return content.text;
-  if (typeof content !== 'string') return content ? content.map(render).join('') : '';
-  // Control characters and those that reverse the direction of text could make one name look like another.
-  return content
-    .replaceAll(/[\p{Cc}\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu, '\ufffd')
-    .replaceAll(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-const html = (markup: TemplateStringsArray, ...values: readonly Content[]): Html =>
-  new Html(markup.map((piece, at) => piece + render(values[at] ?? null)).join(''));
 
 const STYLE = html`
 :root { color-scheme: light }
@@ -51,33 +32,6 @@ td > div + div { margin-top: .1em }
 @page { margin: 16mm 14mm; @bottom-right { content: counter(page) " / " counter(pages); font: 8pt sans-serif } }
 @media print { body { font-size: 9pt; max-width: none; margin: 0; padding: 0 } }
 `;
-
-const timeText = (time: string): string => time.replace('T', ' ').replace(/(\.\d+)?Z$/, '');
-
-/** Exact to the second, also for a length of days. */
-function lengthText(ms: number): string {
-  if (ms < 9_950) return `${Math.max(0.1, ms / 1_000).toFixed(1)} s`;
-  const s = Math.round(ms / 1_000);
-  const units = [
-    [Math.floor(s / 86_400), 'd'],
-    [Math.floor(s / 3_600) % 24, 'h'],
-    [Math.floor(s / 60) % 60, 'min'],
-    [s % 60, 's'],
-  ] as const;
-  return units.flatMap(([count, unit]) => (count > 0 ? `${count} ${unit}` : [])).join(' ');
-}
-
-const lengthOf = (from: string, until: string | null): string =>
-  until === null ? 'not ended' : lengthText(Date.parse(until) - Date.parse(from));
-
-const note = (text: Content): Html => html`<div class="note">${text}</div>`;
-const short = (text: Content): Html => html`<td class="short">${text}</td>`;
-
-function table(columns: readonly (string | Html)[], rows: readonly Html[], empty: string): Html {
-  if (rows.length === 0) return html`<p>${empty}</p>`;
-  const heads = columns.map((one) => (one instanceof Html ? one : html`<th>${one}</th>`));
-  return html`<table>\n<thead><tr>${heads}</tr></thead>\n<tbody>\n${rows.map((row) => html`<tr>${row}</tr>\n`)}</tbody>\n</table>`;
-}
 
 function serviceRow(service: Service): Html {
   const { name, entries, is_deleted, encrypted, rejected, plaintext, unknown } = service;
@@ -185,7 +139,7 @@ export function reportPage(summary: ReportSummary): string {
 <body>
 <h1>Arctic audit report</h1>
 <p><b>${period}</b> (${lengthOf(since, until)}). Collected by ${collector} at ${timeText(exported_at)}. All times are UTC.</p>
-${services(summary)}
+${summary.opening ? opening(summary.opening, summary) : null}${services(summary)}
 <h2>Timeline</h2>
 ${cut}${table(['Time', 'Kind', 'Length', 'Event'], timeline.map(timelineRow), 'Nothing happened in this period.')}
 <h2>Incidents</h2>

@@ -23,11 +23,69 @@ const Entry = Type.Object({
   reason: Nullable(Text),
 });
 
+/** An end is null if it is not inside the report's period. */
+const Part = { from: Nullable(Time), until: Nullable(Time) };
+/** `is_hub`: the traffic may also be that of any site which this hub connects. */
+const End = Type.Object({ id: Text, name: Text, is_hub: Type.Boolean() });
+/** `from` may lie before the report's period. `until` is null if it was still in force at the end of that period. */
+const Grant = {
+  from: Time,
+  until: Nullable(Time),
+  author: Text,
+  /** The branch that made the change. The author has then invited that branch. */
+  invited: Nullable(Text),
+  reason: Nullable(Text),
+};
+
+const OpeningFields = Type.Object({
+  sites: Type.Array(
+    Type.Object({
+      id: Text,
+      name: Text,
+      ...Part,
+      gateways: Type.Array(Text),
+      networks: Type.Array(Type.Object({ cidr: Text, ...Part })),
+      outages: Type.Integer(),
+      available_ms: Type.Integer(),
+      down_ms: Type.Integer(),
+      possibly_down_ms: Type.Integer(),
+      unknown_ms: Type.Integer(),
+    }),
+  ),
+  /** `counted_ms`: the part of `ms` in which a gateway counted unencrypted packets. */
+  readable: Type.Array(
+    Type.Object({
+      from: End,
+      to: End,
+      ms: Type.Integer(),
+      counted_ms: Type.Integer(),
+      causes: Type.Array(Text),
+    }),
+  ),
+  rules: Type.Array(Type.Object({ key: Text, number: Nullable(Type.Integer()), text: Text, ...Grant })),
+  /** The routes that one request gave a service, and that ended together. `flows` names the first few of `count`. */
+  routes: Type.Array(
+    Type.Object({
+      service_id: Text,
+      entry: Text,
+      exit: Text,
+      flows: Type.Array(Text),
+      count: Type.Integer(),
+      ...Grant,
+    }),
+  ),
+  /** The number of older rows of `routes` that are left out. */
+  more_routes: Type.Integer(),
+});
+export type Opening = Static<typeof OpeningFields>;
+
 const Summary = Type.Object({
   collector: Text,
   exported_at: Time,
   since: Time,
   until: Time,
+  /** A bundle of format 2 has none. */
+  opening: Type.Optional(OpeningFields),
   services: Type.Array(
     Type.Object({
       id: Text,

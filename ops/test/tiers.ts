@@ -60,6 +60,7 @@ const SLOW = [
   'simulation/cluster/access',
   'simulation/cluster/bundle',
   'simulation/cluster/bundle-series',
+  'simulation/cluster/report',
   'simulation/cluster/interrupted-join',
   'simulation/cluster/local-networks',
   'simulation/cluster/moved-hub',

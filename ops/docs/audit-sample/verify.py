@@ -190,7 +190,8 @@ def verify_bundle(data, key):
     members = {member['peer_id']: member for member in index['members']}
     copies = {copy['peer_id']: copy['file'] for copy in index.get('copies', [])}
     named = {member['file'] for member in members.values()} - {None} | set(copies.values())
-    added = {'arctic-bundle/1': set(), 'arctic-bundle/2': {'report.html', 'report.json', 'periods.csv'}}[index['format']]
+    second = {'report.html', 'report.json', 'periods.csv'}
+    added = {'arctic-bundle/1': set(), 'arctic-bundle/2': second, 'arctic-bundle/3': second | {'availability.csv'}}[index['format']]
     require(set(files) == named | added | {'bundle.json', 'report.csv', 'routes.csv'}, 'the files differ from bundle.json')
     if added:
         check_totals(files)

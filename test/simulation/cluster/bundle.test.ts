@@ -176,6 +176,10 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
         'routes.csv': dropping(/"branch-1"/),
         ...rewording(({ services }) => Object.assign(services[0].plaintext, { ms: 0 })),
       }),
+      flattered: await resealed({
+        'availability.csv': dropping(/"branch-3"/),
+        ...rewording(({ opening }) => Object.assign(opening.sites.at(-1), { down_ms: 0 })),
+      }),
       reworded: await resealed(rewording(reword)),
       backdated: await resealed({
         ...rewording(reword),
@@ -185,6 +189,7 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
         'bundle.json': inJson((index) => Object.assign(index, { format: 'arctic-bundle/1' })),
         'report.csv': dropping(/"traffic\.direct"/),
         ...{ 'report.html': gone, 'report.json': gone, 'periods.csv': gone, 'copies/branch-3.jsonl': gone },
+        'availability.csv': gone,
       }),
     },
     audits: (await call(cluster, 'hq', 'GET', '/v1/events?type=audit.exported,audit.sealed')).events,
@@ -249,7 +254,9 @@ t.test('a new seal hides neither swapped histories nor an omitted member', async
 });
 
 t.test('an edited report fails under a new seal, whichever version it claims', async (t) => {
-  const { edited, reworded, backdated, downgraded } = said.forged;
+  const { edited, flattered, reworded, backdated, downgraded } = said.forged;
+  t.equal(await verdictOf(flattered), 'exact: report.html; report.json; availability.csv');
+  t.equal(await verdictOf(flattered, '99.0.0'), 'figures: report.json; availability.csv');
   t.equal(await verdictOf(edited), 'exact: report.html; report.json; periods.csv; report.csv; routes.csv');
   t.equal(await verdictOf(backdated), 'exact: report.html; report.json');
   t.match(await verdictOf(downgraded), /^rows: report\.csv lacks \d+ rows of changes or plaintext/);

@@ -35,6 +35,7 @@ await withSimulatedCluster(plan, 1, async (cluster) => {
   const arctic = (line: string, reason: string) =>
     run(cluster, HUB, ...line.split(' '), '--yes', '--reason', reason);
   const [{ dest_cidr }] = JSON.parse(await run(cluster, HUB, 'routes', 'list', '--service', 'pay', '--json'));
+  await arctic('access deny --from all --to 10.91.1.0/24 --ports 22', 'SEC-12: no SSH from the branches');
   await sleep(MINUTE);
   const since = new Date(cluster.now() - (cluster.now() % MINUTE)).toISOString();
   await sleep(MINUTE);

@@ -1,0 +1,78 @@
+/** The access rules and the routes that were in force in the period of a report, each with the person who decided on it. */
+import type { Opening } from '../../events/audit/summary.ts';
+import { reasonOf } from '../../events/explanation.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { siteText } from '../../events/sites.ts';
+import { ruleText } from '../../events/text/access-text.ts';
+import { actorName } from '../../events/text/describe.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import { createDirectory } from '../../projections/history/directory.ts';
+import { createInviters } from '../../projections/history/inviter.ts';
+import { overlapOf } from '../../projections/history/service-times.ts';
+import type { RouteTerms, Term, Terms } from '../../projections/history/terms.ts';
+import { type Findings, MAX_ENTRIES } from './findings.ts';
+import { lasts, type SiteIndex } from './sites.ts';
+
+/** Of one row. */
+const MAX_FLOWS = 5;
+
+export function grantsOf(
+  { own: log, range }: Findings,
+  { rules, routes, fold }: Terms,
+  index: SiteIndex,
+): Pick<Opening, 'rules' | 'routes' | 'more_routes'> {
+  const { nameOf } = createDirectory(log, fold);
+  const invitationBehind = createInviters(log);
+  const wasInForce = (term: Term<unknown>): boolean => lasts(overlapOf(term, range));
+
+  function grantOf({ from, until, event }: Term<unknown>, reason?: string | null) {
+    const invitation = invitationBehind(event);
+    const decision = invitation?.event ?? event;
+    return {
+      from: isoTime(from),
+      until: until < range.until ? isoTime(until) : null,
+      author: actorName(decision.actor, nameOf),
+      invited: invitation ? (nameOf(invitation.peer) ?? invitation.peer) : null,
+      reason: reason ?? reasonOf(log, decision).reason ?? null,
+    };
+  }
+
+  function flowOf({ source, destination, choice }: RouteTerms): string {
+    const side = (end: string) => (end.includes('/') ? end : siteText(end, nameOf));
+    return `${destination === null ? 'any address' : side(destination)}${choice}${source === null ? '' : ` from ${side(source)}`}`;
+  }
+
+  // A route leads nowhere once its entry has left.
+  const ofMembers = routes.map((one) => ({
+    ...one,
+    until: Math.min(one.until, index.memberOf(one.value.entry).until),
+  }));
+  const groups = [
+    ...groupBy(
+      ofMembers.filter(wasInForce),
+      ({ value, event, until }) => `${value.service_id} ${event.correlation_id} ${Math.floor(until / 1_000)}`,
+    ).values(),
+  ];
+  return {
+    rules: rules.filter(wasInForce).map((rule) => ({
+      ...{
+        key: rule.key,
+        number: fold.access.numberOf(rule.key) ?? null,
+        text: ruleText(rule.value, nameOf),
+      },
+      ...grantOf(rule, rule.value.reason),
+    })),
+    routes: groups.slice(-MAX_ENTRIES).flatMap((group) => {
+      const [first] = group;
+      if (first === undefined) return [];
+      const { service_id, entry, exit } = first.value;
+      const siteOf = (peer: string) => index.nameOf(index.siteOf(peer, Math.max(first.from, range.from)));
+      return {
+        ...{ service_id, entry: siteOf(entry), exit: siteOf(exit) },
+        ...{ flows: group.slice(0, MAX_FLOWS).map(({ value }) => flowOf(value)), count: group.length },
+        ...grantOf(first),
+      };
+    }),
+    more_routes: Math.max(0, groups.length - MAX_ENTRIES),
+  };
+}

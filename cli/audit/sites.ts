@@ -1,0 +1,154 @@
+/** The figures of a bundle's report by site: availability, and readable traffic. A host without a site is a site of its own. */
+import { percentText } from '../../events/audit/report-opening.ts';
+import { spreadsheetRow } from '../../events/audit/report-rows.ts';
+import type { Opening } from '../../events/audit/summary.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { ALL_SITES } from '../../events/sites.ts';
+import { isoTime } from '../../events/time/hlc.ts';
+import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
+import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
+import type { Terms } from '../../projections/history/terms.ts';
+import { indexRoster } from '../../projections/verdict/roster.ts';
+import { compareTexts } from '../../projections/verdict/spans.ts';
+import { type Findings, joined } from './findings.ts';
+
+/** A new gateway joins the cluster first, and gets its site within this time. It is no site of its own meanwhile. */
+const SETUP_MS = 600_000;
+/** Of one pair of sites. */
+const MAX_CAUSES = 3;
+
+export const lasts = ({ from, until }: Stretch): boolean => from < until;
+const lengthOf = (all: readonly Stretch[]): number =>
+  joined(all.filter(lasts)).reduce((ms, { from, until }) => ms + until - from, 0);
+
+export type SiteIndex = ReturnType<typeof indexSites>;
+
+export function indexSites({ collected: { roster } }: Findings, { hosts, fold }: Terms) {
+  const { nameOf: hostName } = indexRoster(roster);
+  const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
+  const byHost = groupBy(hosts, ({ key }) => key);
+  const gateways = [...byHost].flatMap(([peer_id, terms]) =>
+    terms.flatMap((term, at) => {
+      const isSetup = at === 0 && term.value === null && term.until - term.from < SETUP_MS;
+      const site = term.value ?? peer_id;
+      return isSetup ? [] : { peer_id, site, ...overlapOf(term, members.get(peer_id) ?? term) };
+    }),
+  );
+  const ofHost = groupBy(gateways, ({ peer_id }) => peer_id);
+  return {
+    gateways: gateways.filter(lasts),
+    memberOf: (id: string): Stretch => members.get(id) ?? { from: 0, until: 0 },
+    nameOf: (id: string): string => fold.sites().nameOf(id) ?? hostName(id),
+    siteOf(peer: string, ms: number): string {
+      const all = ofHost.get(peer) ?? [];
+      return (all.findLast(({ from }) => from <= ms) ?? all[0])?.site ?? peer;
+    },
+  };
+}
+
+export function sitesOf(
+  { range, members, merged }: Findings,
+  terms: Terms,
+  index: SiteIndex,
+): Opening['sites'] {
+  const states = groupBy(
+    [
+      ...merged.merged.flatMap(({ incident }) => statesIn(incident)),
+      ...members.flatMap(({ peer_id, lacking }) =>
+        lacking.map(({ from, until }): HostState => ({ peer_id, state: 'unknown', from, until })),
+      ),
+    ],
+    ({ peer_id }) => peer_id,
+  );
+  const networks = groupBy(terms.networks, ({ value }) => value.owner);
+  const lives = new Map(terms.sites.map((one) => [one.key, one]));
+  return [...groupBy(index.gateways, ({ site }) => site)]
+    .flatMap(([id, all]) => {
+      const site = lives.get(id);
+      // A site counts from its first gateway on, and a host only while it is a member without a site.
+      const first = Math.min(...all.map(({ from }) => from));
+      const parts = (site ? [{ from: first, until: site.until }] : all)
+        .map((one) => overlapOf(one, range))
+        .filter(lasts);
+      if (parts.length === 0) return [];
+      const totals = parts.map((life) => availabilityOf(life, all, (peer) => states.get(peer) ?? []));
+      const sum = (name: keyof (typeof totals)[number]) => totals.reduce((ms, one) => ms + one[name], 0);
+      const life = { from: parts[0]?.from ?? 0, until: parts.at(-1)?.until ?? 0 };
+      const isIn = (one: Stretch): boolean => lasts(overlapOf(one, life));
+      return {
+        ...{ id, name: index.nameOf(id), ...spanIn(life, range) },
+        gateways: [...new Set(all.filter(isIn).map(({ peer_id }) => index.nameOf(peer_id)))],
+        networks: (networks.get(id) ?? []).filter(isIn).map((one) => ({
+          cidr: one.value.cidr,
+          // The networks of a new site follow its gateway by a moment.
+          ...spanIn(one, { ...life, from: life.from + (life.from === first ? 1_000 : 0) }),
+        })),
+        ...{ outages: sum('outages'), available_ms: sum('available'), down_ms: sum('down') },
+        ...{ possibly_down_ms: sum('possibly_down'), unknown_ms: sum('unknown') },
+      };
+    })
+    .sort((a, b) => compareTexts(a.name, b.name));
+}
+
+/** Null for an end that is not inside the range. */
+const spanIn = ({ from, until }: Stretch, range: Stretch) => ({
+  from: from > range.from ? isoTime(from) : null,
+  until: until < range.until ? isoTime(until) : null,
+});
+
+/** A service to all sites may have any of them at its far end, and a hub's service any of them at its near end. */
+export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): Opening['readable'] {
+  const { times, members, range, collected } = findings;
+  const { planOf } = indexRoster(collected.roster);
+  const toAll = terms.routes.map(({ value }) => value).filter(({ destination }) => destination === ALL_SITES);
+  const [spokes, hubs] = [new Set(toAll.map((one) => one.service_id)), new Set(toAll.map((one) => one.exit))];
+  function pairOf({ service_id, from }: Stretch & { readonly service_id: string }): string {
+    const { entry = '', exits: [exit = ''] = [] } = planOf(service_id, { from: isoTime(from) }) ?? {};
+    const toHub = spokes.has(service_id);
+    return [index.siteOf(entry, from), !toHub && hubs.has(entry), index.siteOf(exit, from), toHub].join(' ');
+  }
+  const counted = groupBy(
+    members
+      .flatMap(({ periods }) => periods)
+      .filter(({ traffic, counted }) => traffic === 'direct' && counted !== undefined)
+      .map((one) => ({ service_id: one.service_id, ...overlapOf(stretchOf(one), range) })),
+    pairOf,
+  );
+  const plaintext = times.filter(({ traffic }) => traffic === 'plaintext');
+  return [...groupBy(plaintext, pairOf)]
+    .map(([pair, claims]) => {
+      const [from = '', fromHub, to = '', toHub] = pair.split(' ');
+      const causes = [...new Set(claims.map(({ text }) => text))];
+      const more = causes.length - MAX_CAUSES;
+      return {
+        from: { id: from, name: index.nameOf(from), is_hub: fromHub === 'true' },
+        to: { id: to, name: index.nameOf(to), is_hub: toHub === 'true' },
+        ms: lengthOf(claims),
+        counted_ms: lengthOf(counted.get(pair) ?? []),
+        causes: [...causes.slice(0, MAX_CAUSES), ...(more > 0 ? [`and ${more} more`] : [])],
+      };
+    })
+    .sort((a, b) => compareTexts(a.from.name, b.from.name) || compareTexts(a.to.name, b.to.name));
+}
+
+const AVAILABILITY_COLUMNS = [
+  ...['Site', 'Gateways', 'Networks', 'Outages', 'Seconds', 'Available seconds', 'Unknown seconds'],
+  ...['Down at least', 'Down at most', 'Percent at least', 'Percent at most', 'Site id'],
+];
+
+export function availabilityLines(sites: Opening['sites']): readonly string[] {
+  const rows = sites.map((site) => {
+    const { available_ms: up, down_ms: down, possibly_down_ms: maybe, unknown_ms: unknown } = site;
+    const all = up + down + maybe + unknown;
+    return [
+      ...[
+        site.name,
+        site.gateways.join(', '),
+        [...new Set(site.networks.map(({ cidr }) => cidr))].join(', '),
+      ],
+      ...[site.outages, ...[all, up, unknown, down, down + maybe].map((ms) => ms / 1_000)].map(String),
+      ...[percentText(up, all), percentText(up + maybe, all), site.id],
+    ];
+  });
+  return [`\ufeff${spreadsheetRow(AVAILABILITY_COLUMNS)}`, ...rows.map(spreadsheetRow)];
+}
