@@ -131,8 +131,10 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
     ),
     beyond.length > 0 ? (counts['failed'] ?? []) : [],
   );
-  // The entry learns of its own site's missing network from a failed connection.
-  const undeclared = model.plan.vlans ? model.sites.lacks(host, entry).may : [];
+  // conditions.md: a gateway warns of its own site's missing network once the clients in it try to reach another site.
+  const undeclared = (host === entry ? workloadsOf(model.plan, name) : []).map(({ fromVlan }) =>
+    fromVlan === host ? model.sites.lacks(host, host).may : [],
+  );
   const atEnds = {
     ...everywhere,
     ...Object.fromEntries(
@@ -143,7 +145,7 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
     ),
     [`site-network-missing ${name}`]: any(
       noticed(foreignAt(model, service, host), manual.DETECTION, 0),
-      maybe(common(undeclared, counts['failed'] ?? [])),
+      maybe(...undeclared),
     ),
     [`service-dials-fail ${name}`]: maybe(farFault),
     [`service-dials-time-out ${name}`]: maybe(farFault),
