@@ -7,7 +7,7 @@ interface Silence extends Span {
 }
 
 /** The hosts of a site in use notice its silence within this time, and it has then begun with the last packet. */
-const PROMPT_MS = 5_000;
+export const PROMPT_MS = 5_000;
 
 /** Any host that heard the site proves that it was up. Silences that share no time are parts of a longer outage. */
 function commonTime(silences: readonly Silence[]): Span {

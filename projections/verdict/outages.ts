@@ -3,7 +3,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause } from '../../events/time/period.ts';
 import type { Group } from './incidents.ts';
-import { timesOfOutage } from './outage-times.ts';
+import { PROMPT_MS, timesOfOutage } from './outage-times.ts';
 import type { RosterIndex } from './roster.ts';
 import { spanIndex } from './span-index.ts';
 import {
@@ -191,10 +191,13 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     const [first, second] = [...loss.peers, loss.host]
       .map((site) => ({ site, score: scoreOf(site) }))
       .sort((a, b) => b.score - a.score);
+    // The other partners may have missed a brief outage, so the loss of one peer does not show which end failed.
+    const isBrief = loss.beganBy !== undefined && endOf(loss) - startOf(loss) < PROMPT_MS;
     if (
       first &&
       second &&
       !isOpen &&
+      !(isBrief && first.score === 1) &&
       (first.score > second.score || (first.score > 0 && isGone(first.site, loss)))
     )
       return [first.site];

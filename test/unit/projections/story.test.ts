@@ -155,6 +155,19 @@ t.test('both ends of a dead uplink blame each other, and the isolated one is at 
   );
 });
 
+t.test('a brief outage of one link blames neither end, because other hosts may have missed it', async (t) => {
+  const silence = (peer: string, until: number) => ({ ...lost(peer, 100, until), began_by: time(102) });
+  const headlineFor = (until: number, ...branches: string[]) =>
+    told({
+      ...{ shop: {}, dr: {} },
+      hq: { conditions: branches.map((one) => silence(one, until)) },
+      ...Object.fromEntries(branches.map((one) => [one, { conditions: [silence('hq', until)] }])),
+    }).join();
+  t.equal(headlineFor(104, 'depot'), 'depot was unreachable from hq from 100 to 104');
+  t.equal(headlineFor(105, 'depot'), 'depot was cut off from hq from 100 to 105');
+  t.equal(headlineFor(104, 'depot', 'shop'), 'hq was cut off from shop and depot from 100 to 104');
+});
+
 t.test('a host that reaches nobody does not call the others dead', async (t) => {
   const headlines = (given: Record<string, Partial<Account>>) => told(given).map(([headline]) => headline);
   t.strictSame(headlines({ hq: { conditions: [lost('shop', 1), lost('depot', 5), lost('dr', 9)] } }), [
