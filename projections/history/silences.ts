@@ -12,12 +12,21 @@ import { distance, endOf, startOf } from '../verdict/spans.ts';
 import { type Episode, type EpisodeLog, lastStart, type Point, runEndAfter, timeOfEnd } from './episodes.ts';
 
 const TYPES = ['peer.silence_began', 'peer.silence_ended'];
+const NAMINGS = ['peer.registered', 'peer.admitted', 'peer.updated'];
 const CODE = 'peer-unreachable';
 /** Gossip tries an unreachable peer every 30 s, and an idle one was last seen at most as long before a silence. */
 const GOSSIP_LAG_MS = 35_000;
 
 /** `since` is the last time that the peer was heard, and the silence had begun by `began_by`. */
 export type Silence = Episode & { readonly began_by: string; readonly subject_id: string };
+
+/** Conditions have the name that the peer had at their time, so a silence needs the same one. */
+function nameAt(log: EpisodeLog, { entity, position }: AnyEvent): string | undefined {
+  const until = Math.floor(position) as Position;
+  for (const page of log.pages({ entity, types: NAMINGS, until }, { reverse: true }))
+    for (const { data } of page) if ('name' in data && typeof data.name === 'string') return data.name;
+  return undefined;
+}
 
 /** Those that overlap the range. A silence lies within one run of the agent. */
 export function* silencesIn(
@@ -58,7 +67,7 @@ export function* silencesIn(
           : runEnd && Math.max(ms, timeOfEnd(log, runEnd));
       const since = ms - event.data.heard_ago_ms;
       if (since > last.ms || (until !== undefined && until < first.ms)) continue;
-      const name = nameOf(event.entity) ?? event.entity;
+      const name = nameAt(log, event) ?? nameOf(event.entity) ?? event.entity;
       found.push({
         ...{
           entity: event.entity,

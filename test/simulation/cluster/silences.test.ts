@@ -52,6 +52,13 @@ await t.test('each failure of a line is one outage, and no port is blamed', (t) 
     await desk.acts.restart('hq');
     await desk.settle();
     matches(t, (await outagesIn(desk, 'hq', since)).slice(0, truth.length), truth);
+
+    const reports = async () =>
+      (await outagesIn(desk, 'hq', since)).map(({ time, until, details }) => [time, until, details.length]);
+    const before = await reports();
+    await desk.json('hq', 'peers update london --name leeds');
+    await desk.settle();
+    t.same(await reports(), before, 'a rename changes no outage');
   }),
 );
 
