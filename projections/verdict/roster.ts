@@ -102,10 +102,15 @@ export function indexRoster({ members, services }: Roster) {
       const [nearest] = all.toSorted((a, b) => distance(a, moment) - distance(b, moment));
       return (all.findLast((one) => holds(one, when)) ?? nearest)?.id;
     },
-    /** The same for a name that a host has looked up just now. A replaced host has the name of its successor. */
+    /**
+     * The same for a name that a host has looked up just now. A former member keeps its last name, which its successor or a renamed
+     * member may have too. Of two that existed at that time, the present one has answered.
+     */
     idOfPresent(kind: keyof typeof holders, name: string, when: When): string | undefined {
       const all = (kind === 'peer' ? members : services).filter((one) => one.name === name);
-      return (all.find((one) => holds(one, when)) ?? all.at(-1) ?? holders[kind].get(name)?.at(-1))?.id;
+      const then = all.filter((one) => holds(one, when));
+      const present = then.find(({ until }) => until === null);
+      return (present ?? then[0] ?? all.at(-1) ?? holders[kind].get(name)?.at(-1))?.id;
     },
     planOf,
     endsOf(id: string | null, when: When): readonly string[] {

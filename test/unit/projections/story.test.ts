@@ -168,6 +168,18 @@ t.test('a brief outage of one link blames neither end, because other hosts may h
   t.equal(headlineFor(104, 'depot', 'shop'), 'hq was cut off from shop and depot from 100 to 104');
 });
 
+t.test("a hub that takes a former member's name keeps its own faults", async (t) => {
+  const hub = { name: 'hq', service: 'tills', is_whole: true };
+  const uses = [{ service_id: 'stock', tcp: 'hq', tunnel: 'hq', from: time(0), until: null }];
+  const periods = [{ exit_id: 'hq', period: period('stock', 'agent_crashed', 100, 120, { hub }) }];
+  const given = {
+    hq: { periods: [period('tills', 'agent_crashed', 100, 120)], hubs: { uses: [], periods } },
+    depot: { hubs: { uses, periods: [] } },
+  };
+  const former = { id: 'former', name: 'hq', from: null, until: time(500) };
+  t.strictSame(told(given, { ...roster, members: [former, ...roster.members] }), told(given));
+});
+
 t.test('a host that reaches nobody does not call the others dead', async (t) => {
   const headlines = (given: Record<string, Partial<Account>>) => told(given).map(([headline]) => headline);
   t.strictSame(headlines({ hq: { conditions: [lost('shop', 1), lost('depot', 5), lost('dr', 9)] } }), [
