@@ -40,6 +40,11 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'route.include_site_set',
   'networks.changed',
   'routing.rules_changed',
+  'host.reset',
+  'peer.silence_began',
+  'peer.silence_ended',
+  'service.site_link_set',
+  'site.networks_blocked',
 ]);
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {
