@@ -65,6 +65,11 @@ function createTracker<Value>() {
 
 const OF_SITES = /^(site\.|peer\.(registered|admitted|left|removed|site_set|client_networks_set)$)/;
 
+/** The routes of a service end with it, and begin anew with another entry or exit. */
+const endsRoutes = ({ type, data }: StoredEvent): boolean =>
+  type === 'service.deleted' ||
+  (type === 'service.updated' && ['source_peer_id', 'target_peer_id'].some((end) => end in Object(data)));
+
 export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
   type Tracked<Name extends Exclude<keyof Terms, 'fold'>> = Terms[Name][number]['value'];
   const fold = new Fold(log.claims());
@@ -104,6 +109,12 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
     routes.set(key, terms, event);
   }
 
+  /** The term lacks the rule's number, which changes if an older rule with the same one arrives. */
+  function followRule(event: StoredEvent): void {
+    const { id: _, ...rule } = fold.access.get(event.entity) ?? { id: undefined };
+    rules.set(event.entity, 'action' in rule ? rule : undefined, event);
+  }
+
   /** The last event of the present request about each route. Traffic never meets a state between two events of one request. */
   const touched = new Map<RouteKey, StoredEvent>();
   let request: string | undefined;
@@ -116,16 +127,12 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
       const { type, entity, correlation_id } = event;
       if (correlation_id !== request) endRequest();
       request = correlation_id;
-      if (type === 'service.updated' || type === 'service.deleted')
+      if (endsRoutes(event))
         for (const { key } of fold.routes.ofService(entity as ServiceId)) touched.set(key, event);
       fold.apply(event);
       if (entity.startsWith('rte_')) touched.set(entity as RouteKey, event);
       if (OF_SITES.test(type)) followSites(event);
-      if (type.startsWith('access.rule_')) {
-        // A rule's number changes if an older rule arrives with the same one.
-        const rule = fold.access.get(entity);
-        rules.set(entity, rule && Object.assign({}, rule, { id: null }), event);
-      }
+      if (type.startsWith('access.rule_')) followRule(event);
     }
   endRequest();
   return {

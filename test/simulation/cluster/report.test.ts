@@ -56,9 +56,12 @@ const staged = await withSimulatedCluster(SITES_PLAN, 1, async (cluster) => {
   await outage('rome', 40_000, stop('rome', 'stop'));
   cuts.push(now());
   await sleep(5_000);
+  await hq('sites connect --branches-reach hub --yes --reason apart');
+  await sleep(5_000);
 
   const bundle = (name: string, from: number, until: number) =>
     hq(`audit export --all --file ${pathOf(name)} --since ${iso(from)} --until ${iso(until)}`);
+  await bundle('apart', cuts.at(-1), now());
   await bundle('whole', cuts[0], cuts.at(-1));
   for (const [at, until] of cuts.slice(1).entries()) await bundle(`part-${at}`, cuts[at], until);
   return { outages, cuts, verified: JSON.parse(await hq(`audit verify ${pathOf('whole')} --json`)) };
@@ -108,6 +111,9 @@ t.test('rules, routes and networks have their times, and the person who decided'
   t.match(parts[0].rules, [{ until: null }]);
   t.strictSame(parts.at(-1).rules, []);
   const { author } = whole.rules[0];
+  t.match(reportOf('apart').opening.rules, [
+    { number: null, text: 'deny branches -> branches', author, reason: 'apart' },
+  ]);
   t.match(
     whole.routes.find(({ entry }) => entry === 'paris'),
     { exit: 'hq', flows: ['all sites'], until: null, author, invited: 'paris' },
