@@ -32,11 +32,18 @@ const COUNTS_NOTHING = 'its agent is older than 1.7 and does not count traffic';
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
   all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
 
-/** The log of a former member ends for good. Its traffic is unknown only until it left, because a successor may carry it since. */
-const whileMember = (periods: History['periods'], left: string | null): History['periods'] =>
-  periods.map((one) =>
-    one.cause === 'log_ended' && left !== null && one.from < left ? { ...one, until: left } : one,
-  );
+/**
+ * The log of a former member ends for good, and so do the periods that were open in it. Its traffic is unknown only until it left,
+ * because a successor may carry it since.
+ */
+function whileMember(periods: History['periods'], left: string | null): History['periods'] {
+  if (left === null) return periods;
+  const end = periods.find(({ cause, from }) => cause === 'log_ended' && from < left)?.from ?? left;
+  return periods.map((one) => {
+    if (one.cause === 'log_ended') return one.from < left ? { ...one, until: left } : one;
+    return one.until === null && one.from < end ? { ...one, until: end } : one;
+  });
+}
 
 export async function withEntries(
   context: Context,
