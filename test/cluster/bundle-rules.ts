@@ -31,7 +31,7 @@ export const BUNDLE_RULES: Rules = {
   ),
 
   'the bundle answers offline as the agents did': ofBundle(
-    ({ plan, past, model, within, when }, { periods }) =>
+    ({ plan, past, model, effects, within, when }, { periods }) =>
       servicesOf(plan).flatMap((service) => {
         const { name, entry } = service;
         // The history of a network has the periods of a service only while that had a route to it, and all its members.
@@ -42,8 +42,11 @@ export const BUNDLE_RULES: Rules = {
         ).may;
         // A successor's agent knows nothing of the host before it, so only the model can judge those periods of the bundle.
         const lost = model.had(`lost ${entry}`).may;
-        const before = (cause: string) =>
-          cause === 'log_ended' ? lost : common(lost, model.causes(service)[cause]?.may ?? []);
+        // A host that was reverted dates its crash by the end of its copy. A successor's loss begins at time 0.
+        const reverted = effects.filter((one) => one.name === `lost ${entry}` && one.from > 0);
+        const mayHave = (cause: string) =>
+          union(model.causes(service)[cause]?.may ?? [], cause === 'agent_crashed' ? reverted : []);
+        const before = (cause: string) => (cause === 'log_ended' ? lost : common(lost, mayHave(cause)));
         const isOwn = (one: Period) => one.site === entry && one.service === name && !one.isCounted;
         const [live, offline] = [past.periods.filter(isOwn), periods.filter(isOwn)];
         const spans = (all: readonly Period[], cause: string) =>
