@@ -1,5 +1,5 @@
 /** Reads the records of a bundle for its report. The result depends on nothing else, so `audit verify` gets it again. */
-import type { BundleIndex } from '../../events/audit/bundle.ts';
+import { BUNDLE_FORMAT, type BundleIndex } from '../../events/audit/bundle.ts';
 import type { Redating } from '../../events/audit/comparison.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { RECORD_END } from '../../events/log/contract.ts';
@@ -14,6 +14,8 @@ import {
   claimOf,
   MIN_LACKING_MS,
   overlapOf,
+  plaintextTimes,
+  releasedTimes,
   type Stretch,
   serviceTimes,
   stretchOf,
@@ -51,21 +53,27 @@ export interface Findings {
   readonly members: readonly MemberFindings[];
   /** The life of each service, without overlaps. */
   readonly times: readonly Claim[];
+  /** The counted and the possible plaintext of each service. An older bundle has no such figures. */
+  readonly plaintext: readonly Claim[] | undefined;
 }
+
+/** `isOlder`: the bundle has an older format, and keeps the figures of its release. */
+type Scope = Stretch & { readonly isOlder: boolean };
 
 const endOf = (log: LogReader): number =>
   Number(log.meta?.get(RECORD_END)) || (log.recordedAt(log.head) ?? 0);
 const instant = (ms: number) => ({ first: ms, last: ms });
 
 /** The periods of one log, and its claims about the services. `end` may lie a little past the end of the log. */
-async function readLog(log: LogReader, range: Stretch, end: number) {
+async function readLog(log: LogReader, range: Scope, end: number) {
   const [peer_id, recorded] = [log.origin, endOf(log)];
   if (recorded <= range.from) return { periods: [], claims: [] };
   const question = { since: instant(range.from), until: instant(Math.min(range.until, recorded - 1)) };
   const lasting = <Span extends { readonly until: string | null }>(span: Span): Span =>
     span.until === isoTime(recorded) ? { ...span, until: null } : span;
   const { uses, periodsWith } = await inSlices(usesAndPeriods(log, question));
-  const { periods } = await inSlices(periodsWith('problems'));
+  const { periods } = await inSlices(periodsWith(range.isOlder ? 'problems' : 'possible'));
+  const faults = periods.filter(({ traffic }) => !range.isOlder || traffic !== 'failed');
   const carried = uses.map(
     (use): Claim => ({
       ...overlapOf(stretchOf(lasting(use)), { from: 0, until: end }),
@@ -74,6 +82,7 @@ async function readLog(log: LogReader, range: Stretch, end: number) {
         peer_id,
         traffic: 'encrypted',
         is_partial: false,
+        basis: 'state',
         cause: '',
         text: '',
       },
@@ -82,7 +91,7 @@ async function readLog(log: LogReader, range: Stretch, end: number) {
   return {
     // These also have the traffic that has lost its route for good.
     periods: (await inSlices(periodsWith('all'))).periods.map(lasting),
-    claims: [...carried, ...periods.flatMap((one) => claimOf(peer_id, lasting(one), end) ?? [])],
+    claims: [...carried, ...faults.map((one) => claimOf(peer_id, lasting(one), end))],
   };
 }
 
@@ -92,7 +101,7 @@ const plaintextIn = (log: LogReader, periods: readonly Period[]): readonly Perio
     .map((one) => ({ ...one, until: one.until ?? isoTime(endOf(log)) }));
 
 /** The time in which another version of a record has events that the present one lacks, with the plaintext that it shows then. */
-async function readReplaced(present: LogReader, other: LogReader, range: Stretch) {
+async function readReplaced(present: LogReader, other: LogReader, range: Scope) {
   const kept = lastLocal(other, ({ seq, hash }) => localEvent(present, seq)?.hash === hash);
   const [lost, instead] = [other, present].map((log) => {
     const event = localEvent(log, kept + 1);
@@ -102,10 +111,11 @@ async function readReplaced(present: LogReader, other: LogReader, range: Stretch
   if (lost === undefined || (instead === undefined && lost >= endOf(present))) return undefined;
   const stretch = overlapOf(range, { from: Math.min(lost, instead ?? lost), until: endOf(other) });
   if (stretch.from >= stretch.until) return undefined;
-  const { periods, claims } = await readLog(other, stretch, stretch.until);
+  const { periods, claims } = await readLog(other, { ...range, ...stretch }, stretch.until);
   const unknown = {
     traffic: 'unknown',
     is_partial: false,
+    basis: 'state',
     cause: 'record_replaced',
     text: `unknown: ${REPLACED}`,
   } as const;
@@ -121,10 +131,10 @@ async function readReplaced(present: LogReader, other: LogReader, range: Stretch
 }
 
 /** The plaintext that a copy shows in the time for which the member now states other times. */
-async function readRedated(other: LogReader, { from, until }: Redating, range: Stretch) {
+async function readRedated(other: LogReader, { from, until }: Redating, range: Scope) {
   const stretch = overlapOf(range, { from, until: Math.min(until + 1, endOf(other)) });
   if (stretch.from >= stretch.until) return [];
-  const { periods, claims } = await readLog(other, stretch, stretch.until);
+  const { periods, claims } = await readLog(other, { ...range, ...stretch }, stretch.until);
   return {
     periods: plaintextIn(other, periods),
     claims: claims.flatMap((one) =>
@@ -133,7 +143,7 @@ async function readRedated(other: LogReader, { from, until }: Redating, range: S
   };
 }
 
-async function readMember(record: MemberRecord & { readonly log: LogReader }, range: Stretch) {
+async function readMember(record: MemberRecord & { readonly log: LogReader }, range: Scope) {
   const { log, history, others } = record;
   const recorded = endOf(log);
   // Each member exports by its own clock, and a little after the collector.
@@ -191,6 +201,7 @@ async function findingsIn(
   records: Records,
   opened: ReadonlyMap<string, (MemberRecord & { readonly log: LogReader }) | string>,
   period: ReportPeriod,
+  isOlder: boolean,
 ): Promise<Findings> {
   const logOf = (id: string): LogReader | string => {
     const record = opened.get(id) ?? 'it was never a member';
@@ -215,7 +226,7 @@ async function findingsIn(
     const read =
       typeof source === 'string'
         ? source
-        : await readMember(source, range).then(
+        : await readMember(source, { ...range, isOlder }).then(
             (one) => ({ ...one, record: { ...source, end: one.end } }),
             asUnreadable,
           );
@@ -252,7 +263,8 @@ async function findingsIn(
     collected,
     merged: merge(collected),
     members,
-    times: serviceTimes(roster, range, claims.flat()),
+    times: (isOlder ? releasedTimes : serviceTimes)(roster, range, claims.flat()),
+    plaintext: isOlder ? undefined : plaintextTimes(roster, range, claims.flat()),
   };
 }
 
@@ -261,6 +273,7 @@ export async function withFindings<Result>(
   records: Records,
   period: ReportPeriod,
   use: (findings: Findings) => Promise<Result>,
+  format: string = BUNDLE_FORMAT,
 ): Promise<Result> {
   const { openLogReader } = await import('../../events/log/log.ts');
   const opened = new Map<string, (MemberRecord & { readonly log: LogReader }) | string>();
@@ -272,7 +285,7 @@ export async function withFindings<Result>(
         typeof record === 'string' ? record : { ...record, log: openLogReader({ path: record.database }) },
       );
     }
-    return await use(await findingsIn(records, opened, period));
+    return await use(await findingsIn(records, opened, period, format !== BUNDLE_FORMAT));
   } finally {
     for (const record of opened.values()) if (typeof record !== 'string') record.log.close();
   }

@@ -6,7 +6,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
-import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
+import { evidenceOf, overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
@@ -98,7 +98,7 @@ const spanIn = ({ from, until }: Stretch, range: Stretch) => ({
 
 /** A service to all sites may have any of them at its far end, and a hub's service any of them at its near end. */
 export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): Opening['readable'] {
-  const { times, members, range, collected } = findings;
+  const { plaintext = [], collected } = findings;
   const { planOf } = indexRoster(collected.roster);
   const toAll = terms.routes.map(({ value }) => value).filter(({ destination }) => destination === ALL_SITES);
   const [spokes, hubs] = [new Set(toAll.map((one) => one.service_id)), new Set(toAll.map((one) => one.exit))];
@@ -107,14 +107,6 @@ export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): 
     const toHub = spokes.has(service_id);
     return [index.siteOf(entry, from), !toHub && hubs.has(entry), index.siteOf(exit, from), toHub].join(' ');
   }
-  const counted = groupBy(
-    members
-      .flatMap(({ periods }) => periods)
-      .filter(({ traffic, counted }) => traffic === 'direct' && counted !== undefined)
-      .map((one) => ({ service_id: one.service_id, ...overlapOf(stretchOf(one), range) })),
-    pairOf,
-  );
-  const plaintext = times.filter(({ traffic }) => traffic === 'plaintext');
   return [...groupBy(plaintext, pairOf)]
     .map(([pair, claims]) => {
       const [from = '', fromHub, to = '', toHub] = pair.split(' ');
@@ -124,7 +116,7 @@ export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): 
         from: { id: from, name: index.nameOf(from), is_hub: fromHub === 'true' },
         to: { id: to, name: index.nameOf(to), is_hub: toHub === 'true' },
         ms: lengthOf(claims),
-        counted_ms: lengthOf(counted.get(pair) ?? []),
+        counted_ms: lengthOf(claims.filter((one) => evidenceOf(one) === 'counted')),
         causes: [...causes.slice(0, MAX_CAUSES), ...(more > 0 ? [`and ${more} more`] : [])],
       };
     })

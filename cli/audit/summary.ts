@@ -3,7 +3,7 @@ import { spreadsheetRow } from '../../events/audit/report-rows.ts';
 import type { Opening, ReportSummary } from '../../events/audit/summary.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
-import type { Claim, Traffic } from '../../projections/history/service-times.ts';
+import { evidenceOf, type Stretch, type Traffic } from '../../projections/history/service-times.ts';
 import { termsIn } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
@@ -24,23 +24,42 @@ const MAX_DETAILS = 6;
 /** A form that spreadsheets read as a time. */
 const cellTime = (ms: number): string => isoTime(ms).replace('T', ' ').replace('Z', '');
 
-export function periodLines({ times, collected }: Findings): readonly string[] {
-  const { nameOf } = indexRoster(collected.roster);
-  const rows = times.map(({ service_id, peer_id, from, until, traffic, is_partial, cause, text }) => [
-    ...[nameOf(service_id), nameOf(peer_id), cellTime(from), cellTime(until), String((until - from) / 1_000)],
-    ...[traffic, is_partial ? 'part' : 'all', cause, service_id, peer_id, text],
-  ]);
+/** The periods of the states come first. Those of counted and possible plaintext overlap them. */
+const periodsIn = ({ times, plaintext = [] }: Findings) => [
+  ...times,
+  ...plaintext.map((one) => ({ ...one, traffic: evidenceOf(one) })),
+];
+
+export function periodLines(findings: Findings): readonly string[] {
+  const { nameOf } = indexRoster(findings.collected.roster);
+  const rows = periodsIn(findings).map(
+    ({ service_id, peer_id, from, until, traffic, is_partial, cause, text }) => [
+      ...[
+        nameOf(service_id),
+        nameOf(peer_id),
+        cellTime(from),
+        cellTime(until),
+        String((until - from) / 1_000),
+      ],
+      ...[traffic, is_partial ? 'part' : 'all', cause, service_id, peer_id, text],
+    ],
+  );
   return [`\ufeff${spreadsheetRow(PERIOD_COLUMNS)}`, ...rows.map(spreadsheetRow)];
 }
 
-function totalsOf({ times, collected: { roster }, range }: Findings): ReportSummary['services'] {
+function totalsOf(findings: Findings): ReportSummary['services'] {
+  const {
+    collected: { roster },
+    range,
+    plaintext,
+  } = findings;
   const { nameOf } = indexRoster(roster);
-  const byService = groupBy(times, ({ service_id }) => service_id);
-  const sum = (all: readonly Claim[]): number => all.reduce((ms, { from, until }) => ms + until - from, 0);
+  const byService = groupBy(periodsIn(findings), ({ service_id }) => service_id);
+  const sum = (all: readonly Stretch[]): number => all.reduce((ms, { from, until }) => ms + until - from, 0);
   return roster.services
     .flatMap(({ id, name, plans, until }) => {
       const own = byService.get(id);
-      function lengthOf(traffic: Traffic) {
+      function lengthOf(traffic: Traffic | ReturnType<typeof evidenceOf>) {
         const all = own?.filter((one) => one.traffic === traffic) ?? [];
         return { ms: sum(all), partial_ms: sum(all.filter(({ is_partial }) => is_partial)) };
       }
@@ -50,6 +69,11 @@ function totalsOf({ times, collected: { roster }, range }: Findings): ReportSumm
         is_deleted: until != null && Date.parse(until) <= range.until,
         ...{ encrypted: lengthOf('encrypted'), rejected: lengthOf('rejected') },
         ...{ plaintext: lengthOf('plaintext'), unknown: lengthOf('unknown') },
+        ...(plaintext && {
+          failed: lengthOf('failed'),
+          counted: lengthOf('counted'),
+          possible: lengthOf('possible'),
+        }),
       };
     })
     .sort((a, b) => compareTexts(a.name, b.name));

@@ -81,11 +81,16 @@ async function copyFaults({ index, records }: OpenedBundle): Promise<readonly st
 }
 
 const recompute = (bundle: OpenedBundle, version: string) =>
-  withFindings(bundle.records, bundle.index, async (findings) => {
-    const report = reportOf(findings, bundle.records, bundle.index, bundle.index.format);
-    const check = await checkReport(bundle, findings, report, version);
-    return { ...report.summary, redated: redatedIn(findings), check };
-  });
+  withFindings(
+    bundle.records,
+    bundle.index,
+    async (findings) => {
+      const report = reportOf(findings, bundle.records, bundle.index, bundle.index.format);
+      const check = await checkReport(bundle, findings, report, version);
+      return { ...report.summary, redated: redatedIn(findings), check };
+    },
+    bundle.index.format,
+  );
 
 /**
  * @param version of the program that verifies

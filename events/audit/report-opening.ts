@@ -64,13 +64,16 @@ function readable({ readable: pairs }: Opening, { services }: ReportSummary): Ht
     html`<th class="name">${name}${is_hub && note('or any site behind this hub')}</th>`;
   const rows = pairs.map(
     ({ from, to, ms, counted_ms, causes }) =>
-      html`${end(from)}${end(to)}${number(length(ms), 'alarm')}${number(length(counted_ms))}<td>${causes.map(note)}</td>`,
+      html`${end(from)}${end(to)}${number(length(counted_ms), counted_ms > 0 ? 'alarm' : '')}${number(length(ms - counted_ms), ms > counted_ms ? 'caution' : '')}<td>${causes.map(note)}</td>`,
   );
   const unknown = namesOf(services.filter((one) => one.unknown.ms > 0).flatMap(({ entries }) => entries));
-  const heads = ['From', 'To', numberHead('Readable'), numberHead('Packets counted'), 'Cause'];
+  const heads = ['From', 'To', numberHead('Counted'), numberHead('Possible'), 'Cause'];
+  const finding = pairs.some(({ counted_ms }) => counted_ms > 0)
+    ? html`<span class="alarm">Yes.</span> A gateway counted unencrypted packets.`
+    : html`<span class="caution">Possibly.</span> Some traffic would not have been encrypted, but no gateway counted such packets.`;
   return html`<h2>Was traffic between two sites readable?</h2>
-${rows.length > 0 && html`<p><span class="alarm">Yes.</span> Traffic between these sites was not encrypted for some time. No record shows readable traffic between any others.</p>\n`}${table(heads, rows, 'No. No record shows unencrypted traffic between any two sites.')}
-${rows.length > 0 && html`<p class="note">Readable: any affected traffic in this time bypassed Arctic. Packets counted: the part of that time in which a gateway saw such traffic.</p>\n`}${unknown !== '' && html`<p><span class="caution">For a part of the period, no record proves what happened to the traffic of ${unknown}.</span> See Unknown under Services.</p>`}`;
+${rows.length > 0 && html`<p>${finding} No record shows readable traffic between any others.</p>\n`}${table(heads, rows, 'No. No record shows unencrypted traffic between any two sites.')}
+${rows.length > 0 && html`<p class="note">Counted: a gateway saw unencrypted packets in this time. Possible: any affected traffic bypassed Arctic, but no count proves that there was some. Gateways do not count the packets for a network without a route.</p>\n`}${unknown !== '' && html`<p><span class="caution">For a part of the period, no record proves what happened to the traffic of ${unknown}.</span> See Unknown under Services.</p>`}`;
 }
 
 function grantCells({ from, until, author, invited, reason }: Opening['rules' | 'routes'][number]): Html {

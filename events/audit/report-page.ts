@@ -34,21 +34,42 @@ td > div + div { margin-top: .1em }
 `;
 
 function serviceRow(service: Service): Html {
-  const { name, entries, is_deleted, encrypted, rejected, plaintext, unknown } = service;
+  const { name, entries, is_deleted, encrypted, rejected, failed, plaintext, unknown, counted, possible } =
+    service;
   function cell({ ms, partial_ms }: Service['unknown'], style = ''): Html {
     if (ms === 0) return html`<td class="number">0</td>`;
     const part = partial_ms === ms ? 'partial' : `${lengthText(partial_ms)} of it partial`;
     return html`<td class="number ${style}">${lengthText(ms)}${partial_ms > 0 && note(part)}</td>`;
   }
-  const cells = [cell(encrypted), cell(rejected), cell(plaintext, 'alarm'), cell(unknown, 'caution')];
+  const cells = [
+    ...[
+      cell(encrypted),
+      cell(rejected),
+      failed ? cell(failed) : null,
+      cell(plaintext, 'alarm'),
+      cell(unknown, 'caution'),
+    ],
+    counted && possible ? [cell(counted, 'alarm'), cell(possible, 'caution')] : null,
+  ];
   return html`<th class="name">${name}${is_deleted && note('deleted')}</th><td>${entries.join(', ')}</td>${cells}`;
 }
 
-function services({ services: all, lacking }: ReportSummary): Html {
+const numberHeads = (...all: readonly string[]) => all.map((one) => html`<th class="number">${one}</th>`);
+
+function services({ services: all }: ReportSummary): Html {
+  const heads = numberHeads('Encrypted', 'Rejected', 'Failed', 'Bypassed', 'Unknown', 'Counted', 'Possible');
+  return html`<h2>Services</h2>
+${table(['Service', 'Entry', ...heads], all.map(serviceRow), 'No service existed in this period.')}
+<p class="note">The first five times add up to the life of the service. Encrypted: Arctic carried the traffic of its routes. Rejected: Arctic blocked
+traffic that it could not carry. Failed: a gateway dropped packets, or connections did not open. Bypassed: traffic was not encrypted. Unknown: no record
+proves what happened. Counted and Possible: the time with plaintext, as above. It includes networks that had lost their route, so it may overlap the
+other five. Partial: only some networks, protocols or connections are known to be affected. The file periods.csv lists every period with its cause.</p>`;
+}
+
+/** The table of format 2. */
+function releasedServices({ services: all, lacking }: ReportSummary): Html {
   const count = all.filter(({ plaintext }) => plaintext.ms > 0).length;
-  const heads = ['Encrypted', 'Rejected', 'In plaintext', 'Unknown'].map(
-    (one) => html`<th class="number">${one}</th>`,
-  );
+  const heads = numberHeads('Encrypted', 'Rejected', 'In plaintext', 'Unknown');
   const finding =
     count === 0
       ? html`No record shows traffic in plaintext.`
@@ -139,7 +160,7 @@ export function reportPage(summary: ReportSummary): string {
 <body>
 <h1>Arctic audit report</h1>
 <p><b>${period}</b> (${lengthOf(since, until)}). Collected by ${collector} at ${timeText(exported_at)}. All times are UTC.</p>
-${summary.opening ? opening(summary.opening, summary) : null}${services(summary)}
+${summary.opening ? [opening(summary.opening, summary), services(summary)] : releasedServices(summary)}
 <h2>Timeline</h2>
 ${cut}${table(['Time', 'Kind', 'Length', 'Event'], timeline.map(timelineRow), 'Nothing happened in this period.')}
 <h2>Incidents</h2>

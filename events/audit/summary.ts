@@ -96,6 +96,10 @@ const Summary = Type.Object({
       rejected: Length,
       plaintext: Length,
       unknown: Length,
+      /** A bundle of format 2 lacks these three. `counted` and `possible` are plaintext, and overlap the other five. */
+      failed: Type.Optional(Length),
+      counted: Type.Optional(Length),
+      possible: Type.Optional(Length),
     }),
   ),
   /** `holder` is null for a member's own history, and `until` without a record. */

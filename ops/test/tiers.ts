@@ -64,6 +64,7 @@ const SLOW = [
   'simulation/cluster/interrupted-join',
   'simulation/cluster/local-networks',
   'simulation/cluster/moved-hub',
+  'simulation/cluster/plaintext',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
   'simulation/cluster/sites',

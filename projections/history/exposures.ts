@@ -22,6 +22,7 @@ import { type Routing, routingOf } from '../effect/routing.ts';
 import { tableOf, unclaimed } from '../effect/rules.ts';
 import { Fold } from '../fold.ts';
 import { blockOf } from '../sites/blocked.ts';
+import { type Loss, withoutTypos } from './typos.ts';
 
 export type ExposureLog = Pick<LogReader, 'origin' | 'pages' | 'claims' | 'recordedAt'>;
 
@@ -32,8 +33,11 @@ export interface ExposureQuestion {
   readonly wanted: ReadonlySet<string>;
   /** Only the traffic to this network counts. */
   readonly network?: Cidr | undefined;
-  /** Leaves out the lasting periods that began with the end of another: the fix of a typo takes the mistyped network out for good. */
-  readonly omitsFixes?: boolean;
+  /**
+   * The fix of a typo takes the mistyped network out for good. `fixes` leaves out every lasting period that began with the end of
+   * another. `typos` asks for more evidence, and also knows a typo in a new network (typos.ts).
+   */
+  readonly omits?: 'fixes' | 'typos' | undefined;
 }
 
 /** The changes that can take traffic out of a service. A service that loses a member keeps its routes, and has its own cause. */
@@ -47,6 +51,7 @@ const REASONS: Readonly<Record<string, string>> = {
   'site.layout_set': 'the layout of the sites was changed',
   'site.deleted': 'a site was deleted',
 };
+const CORRECTED = 'until it replaced a network that was probably mistyped';
 const OF_ROUTES = [...ADDS_ROUTE, 'route.updated', 'route.choice_set', 'route.deleted'];
 /** The number of flows that a period names. */
 const MAX_NAMED = 3;
@@ -58,7 +63,8 @@ type Destination = Box & { readonly key: RouteKey };
 
 interface Exposure {
   readonly period: Period;
-  readonly cause: AnyEvent;
+  /** The periods that follow each other after one change share this object. */
+  readonly change: Omit<Loss, 'periods'> & { readonly cause: AnyEvent };
   /** The number of its parts that still have no route. */
   open: number;
   until: string | null;
@@ -83,6 +89,13 @@ const mayExpose = ({ type, data }: AnyEvent): boolean =>
   type in REASONS &&
   (type !== 'service.updated' || 'source_peer_id' in data) &&
   (type !== 'route.updated' || 'source_cidr' in data || 'dest_cidr' in data);
+
+const networksIn = ({ data }: AnyEvent): readonly string[] =>
+  'client_networks' in data
+    ? (data.client_networks ?? [])
+    : 'dest_cidr' in data
+      ? [data.dest_cidr ?? '']
+      : [];
 
 /** The events of these types, and then the updates that set a route's network. Most updates change only a priority. */
 function* withNetworks(log: ExposureLog, types: readonly string[]): Generator<readonly AnyEvent[]> {
@@ -144,7 +157,7 @@ function periodOf(
   service_id: string,
   on_failure: Period['on_failure'],
   regions: readonly Region[],
-  cause: AnyEvent,
+  reason: string,
   isBlocked: boolean,
 ) {
   const flows = regions.slice(0, MAX_NAMED).map(({ box }) => flowsText(flowsOf(box)));
@@ -157,13 +170,13 @@ function periodOf(
     traffic: isBlocked ? 'refused' : 'direct',
     protocols: hasTcp ? 'all' : 'non_tcp',
     cause: 'no_route',
-    detail: `${flows.join(', ')}${more}, after ${REASONS[cause.type]}`,
+    detail: `${flows.join(', ')}${more}, ${reason}`,
     on_failure,
   } as const;
 }
 
 /**
- * Oldest first. Only the routes near a changed one are folded and compared.
+ * Only the routes near a changed one are folded and compared.
  * @param stateTypes the types of events that decide the members and the services
  */
 export function* exposuresOf(
@@ -202,6 +215,9 @@ export function* exposuresOf(
   const exposures: Exposure[] = [];
   /** By the route that has lost them. */
   const parts = new Map<RouteKey, readonly Part[]>();
+  /** The time of the change that first named each network. */
+  const named = new Map<string, string>();
+  const namedAtOf = ({ box }: Region) => named.get(flowsOf(box).dest_cidr);
 
   const isBlocked = ({ box }: Region): boolean =>
     blockOf(fold, log.origin, flowsOf(box).dest_cidr) !== undefined;
@@ -210,13 +226,13 @@ export function* exposuresOf(
   function open(
     { service_id, on_failure }: Pick<Period, 'service_id' | 'on_failure'>,
     flows: readonly { readonly key: RouteKey; readonly region: Region }[],
-    cause: AnyEvent,
+    change: Exposure['change'],
     from: string,
   ): void {
     for (const [blocked, own] of groupBy(flows, ({ region }) => isBlocked(region))) {
       const regions = own.map(({ region }) => region);
-      const period = { ...periodOf(service_id, on_failure, regions, cause, blocked), from, until: null };
-      const exposure = { period, cause, open: own.length, until: null };
+      const lapse = periodOf(service_id, on_failure, regions, `after ${REASONS[change.cause.type]}`, blocked);
+      const exposure = { period: { ...lapse, from, until: null }, change, open: own.length, until: null };
       exposures.push(exposure);
       for (const { key, region } of own)
         parts.set(key, [...(parts.get(key) ?? []), { exposure, regions: [region] }]);
@@ -233,7 +249,7 @@ export function* exposuresOf(
       exposure.until = time;
       for (const { key } of own)
         parts.set(key, parts.get(key)?.filter((part) => part.exposure !== exposure) ?? []);
-      open(exposure.period, flows, exposure.cause, time);
+      open(exposure.period, flows, exposure.change, time);
     }
   }
 
@@ -255,7 +271,11 @@ export function* exposuresOf(
 
   function* begin(before: Routing, after: Routing, change: readonly AnyEvent[], from: string): Work {
     const found: Parameters<Observer>[0][] = [];
-    yield* effectOf(before, after, new Map(), LIMITS, (one) => one.kind === 'unencrypted' && found.push(one));
+    const gained: Region[] = [];
+    yield* effectOf(before, after, new Map(), LIMITS, (one) => {
+      if (one.kind === 'unencrypted') found.push(one);
+      if (one.kind === 'carried' && namedAtOf(one.region) === from) gained.push(one.region);
+    });
     const lost: typeof found = [];
     for (const one of found) {
       const region = network === undefined ? one.region : yield* inside(one.region, boxTo(network));
@@ -268,7 +288,18 @@ export function* exposuresOf(
       const on_failure = own[0]?.rules[0]?.service.on_failure;
       if (cause === undefined || on_failure === undefined) continue;
       const flows = own.map(({ region, rules }) => ({ key: rules[0]?.route.key as RouteKey, region }));
-      open({ service_id: id, on_failure }, flows, cause, from);
+      const times = new Set(own.map(({ region }) => namedAtOf(region)));
+      const [namedAt] = times.size === 1 ? times : [];
+      const replacement =
+        namedAt === undefined || gained.length === 0
+          ? undefined
+          : { ...periodOf(id, on_failure, gained, CORRECTED, false), from: namedAt, until: from };
+      open(
+        { service_id: id, on_failure },
+        flows,
+        { service_id: id, from, cause, namedAt, replacement },
+        from,
+      );
     }
   }
 
@@ -306,19 +337,30 @@ export function* exposuresOf(
     const before = exposes ? routingWith(near) : [];
     yield* forEachOf(change, (event) => fold.apply(event));
     const [first] = change;
-    if (first === undefined || near.size === 0) continue;
+    const fresh =
+      question.omits === 'typos' ? change.flatMap(networksIn).filter((one) => !named.has(one)) : [];
+    if (first === undefined || near.size + fresh.length === 0) continue;
     const time = isoTime(log.recordedAt(first.position) ?? 0);
+    for (const cidr of fresh) named.set(cidr, time);
+    if (near.size === 0) continue;
     if ([...near].some((key) => parts.has(key))) yield* endParts(near, time);
     if (isOfMembers || change.some(isOfSites)) followBlocks(time);
     if (exposes) yield* begin(before, routingWith(near), change, time);
     yield;
   }
+  const periodsOf = (some: readonly Exposure[]): Period[] =>
+    some.flatMap(({ period, until }) => (until !== null && until <= period.from ? [] : { ...period, until }));
+  if (question.omits === 'typos')
+    return withoutTypos(
+      [...groupBy(exposures, ({ change }) => change)].map(([one, own]) => ({
+        ...one,
+        periods: periodsOf(own),
+      })),
+    );
   const fixes = new Set(
-    question.omitsFixes ? exposures.map(({ period, until }) => `${period.service_id} ${until}`) : [],
+    question.omits ? exposures.map(({ period, until }) => `${period.service_id} ${until}`) : [],
   );
-  return exposures.flatMap(({ period, until }) =>
-    (until === null ? fixes.has(`${period.service_id} ${period.from}`) : until <= period.from)
-      ? []
-      : { ...period, until },
+  return periodsOf(exposures).filter(
+    (one) => one.until !== null || !fixes.has(`${one.service_id} ${one.from}`),
   );
 }

@@ -48,9 +48,10 @@ export interface PeriodQuestion {
   /**
    * Adds the periods in which a change had taken traffic out of a service: of all traffic, or of that to one network. They concern no
    * traffic that the service still has, so the verdict on the service lacks them. `problems`: traffic that never got a route
-   * again was meant to lose it, so its period counts only in a range in which it begins.
+   * again was meant to lose it, so its period counts only in a range in which it begins. `possible`: the periods of an
+   * audit, which do not depend on the range.
    */
-  readonly exposed?: 'all' | 'problems' | Cidr | undefined;
+  readonly exposed?: 'all' | 'problems' | 'possible' | Cidr | undefined;
   /** Only the traffic to this network counts as taken out: by a local network, and with `problems` by a change. */
   readonly network?: Cidr | undefined;
   /** Leaves out the periods that fail this test. */
@@ -365,14 +366,11 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
   if (wanted.size === 0) return [];
   const first = question.since ? pointOf(log, question.since, 'first').ms : Number.NEGATIVE_INFINITY;
   const last = question.until ? pointOf(log, question.until, 'last').ms : Number.POSITIVE_INFINITY;
-  const omitsFixes = exposed === 'problems';
-  const network = exposed === 'all' || exposed === 'problems' ? question.network : exposed;
+  const omits = exposed === 'problems' ? 'fixes' : exposed === 'possible' ? 'typos' : undefined;
+  const network = exposed === 'all' || omits ? question.network : (exposed as Cidr);
   const reaches = ({ from, until }: Period): boolean =>
-    until === null ? !omitsFixes || Date.parse(from) >= first : Date.parse(until) > first;
-  const periods = yield* exposuresOf(log, { entering, wanted, network, omitsFixes }, [
-    ...MEMBERSHIP,
-    ...SETTINGS,
-  ]);
+    until === null ? omits !== 'fixes' || Date.parse(from) >= first : Date.parse(until) > first;
+  const periods = yield* exposuresOf(log, { entering, wanted, network, omits }, [...MEMBERSHIP, ...SETTINGS]);
   return periods.filter((one) => Date.parse(one.from) <= last && reaches(one) && counts(one));
 }
 

@@ -1,13 +1,14 @@
 /**
  * Divides the life of each service into periods without overlaps, so that their lengths add up. Time counts as encrypted only where
- * the entry's own record shows the service as carried, and no record of one of its ends says otherwise. Pure.
+ * the entry's own record shows the service as carried, and no record of one of its ends says otherwise. A range only
+ * clips the periods. Pure.
  */
 import { groupBy } from '../../events/group-by.ts';
 import { causeText, fateText, type Period } from '../../events/time/period.ts';
 import type { Roster } from '../verdict/roster.ts';
 
 /** The gravest first: it counts where two of them overlap. */
-const TRAFFIC = ['plaintext', 'unknown', 'rejected', 'encrypted'] as const;
+const TRAFFIC = ['plaintext', 'unknown', 'rejected', 'failed', 'encrypted'] as const;
 export type Traffic = (typeof TRAFFIC)[number];
 
 /** Milliseconds since the epoch; `until` is not part of it. */
@@ -23,6 +24,8 @@ export interface Claim extends Stretch {
   readonly traffic: Traffic;
   /** It concerns only some networks, protocols or connections. */
   readonly is_partial: boolean;
+  /** The state of the service, packets that a host has counted, or a network that the routes do not cover. */
+  readonly basis: 'state' | 'count' | 'routes';
   /** A code; empty for encrypted traffic. */
   readonly cause: string;
   readonly text: string;
@@ -31,27 +34,22 @@ export interface Claim extends Stretch {
 /** A change reaches its entry within this time, and so does the entry's last event the holder of its copy. No record is missing then. */
 export const MIN_LACKING_MS = 1_000;
 
-const KINDS = { direct: 'plaintext', refused: 'rejected', unknown: 'unknown' } as const;
+const KINDS = { direct: 'plaintext', refused: 'rejected', failed: 'failed', unknown: 'unknown' } as const;
 
-/** Undefined for failed connections: they were neither readable nor rejected by Arctic. */
-export function claimOf(peer_id: string, period: Period, end: number): Claim | undefined {
+export function claimOf(peer_id: string, period: Period, end: number): Claim {
   const { service_id, traffic, protocols, tcp_only, counted, cause } = period;
-  if (traffic === 'failed') return undefined;
+  const basis = counted ? 'count' : cause === 'no_route' || cause === 'local_network' ? 'routes' : 'state';
   return {
     ...{
       service_id,
       peer_id,
       cause,
+      basis,
       traffic: KINDS[traffic],
       text: `${fateText(period)}: ${causeText(period)}`,
     },
     ...{ from: Date.parse(period.from), until: Math.min(end, period.until ? Date.parse(period.until) : end) },
-    is_partial:
-      protocols !== 'all' ||
-      tcp_only === true ||
-      counted !== undefined ||
-      cause === 'no_route' ||
-      cause === 'local_network',
+    is_partial: protocols !== 'all' || tcp_only === true || basis !== 'state',
   };
 }
 
@@ -68,50 +66,108 @@ export const overlapOf = (...all: readonly Stretch[]): Stretch => ({
   until: Math.min(...all.map(({ until }) => until)),
 });
 
-const rankOf = ({ traffic, is_partial }: Claim): number => 2 * TRAFFIC.indexOf(traffic) + Number(is_partial);
+/** The order in which claims hide each other. The lowest rank counts. */
+type Ranking = (claim: Claim) => number;
 
-/** The gravest claim at each time of a stretch, and `otherwise` where there is none. */
-function partition(within: Stretch, claims: readonly Claim[], otherwise: Claim): Claim[] {
+const byTraffic: Ranking = ({ traffic, is_partial }) => 2 * TRAFFIC.indexOf(traffic) + Number(is_partial);
+
+/** A fault of the whole service comes first, then that of a protocol, and then the packets that a host has counted. */
+const byExtent: Ranking = ({ traffic, is_partial, basis }) =>
+  TRAFFIC.indexOf(traffic) +
+  TRAFFIC.length * (traffic === 'encrypted' ? 3 : !is_partial ? 0 : basis === 'count' ? 2 : 1);
+
+const byEvidence: Ranking = ({ basis, is_partial }) => (basis === 'count' ? 0 : 1 + Number(is_partial));
+
+/** Of equal claims, the first one counts. */
+const best = (claims: readonly Claim[], rankOf: Ranking): Claim | undefined =>
+  claims.reduce((found, one) => (found && rankOf(found) <= rankOf(one) ? found : one), claims[0]);
+
+/** @param choose gets the claims of one time, oldest first */
+function partition(
+  within: Stretch,
+  claims: readonly Claim[],
+  choose: (open: readonly Claim[]) => Claim | undefined,
+): Claim[] {
   const waiting = claims
     .filter(({ from, until }) => from < until && from < within.until && until > within.from)
     .sort((a, b) => a.from - b.from);
-  const parts: { readonly claim: Claim; readonly from: number; until: number }[] = [];
+  const parts: { readonly claim: Claim | undefined; readonly from: number; until: number }[] = [];
   let open: Claim[] = [];
   for (let [now, next] = [within.from, 0]; now < within.until; ) {
     for (let one = waiting[next]; one !== undefined && one.from <= now; one = waiting[++next]) open.push(one);
     open = open.filter(({ until }) => until > now);
-    const claim = open.reduce((best, one) => (rankOf(one) < rankOf(best) ? one : best), open[0] ?? otherwise);
-    const until = Math.min(within.until, waiting[next]?.from ?? within.until, claim.until);
+    const claim = choose(open);
+    const until = open.reduce(
+      (first, one) => Math.min(first, one.until),
+      Math.min(within.until, waiting[next]?.from ?? within.until),
+    );
     const last = parts.at(-1);
     const isSame =
-      last?.claim === claim || (last?.claim.traffic === 'encrypted' && claim.traffic === 'encrypted');
+      last?.claim === claim || (last?.claim?.traffic === 'encrypted' && claim?.traffic === 'encrypted');
     if (last !== undefined && isSame) last.until = until;
     else parts.push({ claim, from: now, until });
     now = until;
   }
-  return parts
-    .filter(({ claim, from, until }) => claim !== otherwise || until - from >= MIN_LACKING_MS)
-    .map(({ claim, from, until }) => ({ ...claim, from, until }));
+  return parts.flatMap(({ claim, from, until }) => (claim ? { ...claim, from, until } : []));
 }
 
-/** A service counts while it exists and its entry is a member. The periods of one service are in the order of time. */
-export function serviceTimes(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
+/** A service counts while it exists and its entry is a member. One term for each entry that it has had, in the order of time. */
+function termsOf(roster: Roster, range: Stretch, claims: readonly Claim[]) {
   const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
   const byService = groupBy(claims, ({ service_id }) => service_id);
   return roster.services.flatMap(({ id: service_id, plans, ...life }) => {
     const entries = plans.filter(({ entry }, at) => entry !== plans[at - 1]?.entry);
     const exits = new Set(plans.flatMap((plan) => plan.exits));
-    return entries.flatMap(({ entry, from }, at) => {
+    return entries.map(({ entry, from }, at) => {
       const plan = stretchOf({ from, until: entries[at + 1]?.from ?? null });
       const within = overlapOf(range, stretchOf(life), plan, members.get(entry) ?? plan);
-      // An exit only knows of the plaintext that it has counted.
+      // An exit only knows of the packets that it has counted.
       const own = (byService.get(service_id) ?? []).filter(
-        ({ peer_id, traffic }) => peer_id === entry || (exits.has(peer_id) && traffic === 'plaintext'),
+        ({ peer_id, traffic }) =>
+          peer_id === entry || (exits.has(peer_id) && (traffic === 'plaintext' || traffic === 'failed')),
       );
-      return partition(within, own, {
-        ...{ ...within, service_id, peer_id: entry, traffic: 'unknown', is_partial: false },
-        ...{ cause: 'no_record', text: 'unknown: the entry has no record of the service in this period' },
-      });
+      return { service_id, entry, within, own };
     });
   });
+}
+
+function statesOf(
+  terms: ReturnType<typeof termsOf>,
+  choose: (open: readonly Claim[]) => Claim | undefined,
+): readonly Claim[] {
+  return terms.flatMap(({ service_id, entry, within, own }) => {
+    const lacking: Claim = {
+      ...{ ...within, service_id, peer_id: entry, traffic: 'unknown', is_partial: false, basis: 'state' },
+      ...{ cause: 'no_record', text: 'unknown: the entry has no record of the service in this period' },
+    };
+    return partition(within, own, (open) => choose(open) ?? lacking).filter(
+      ({ cause, from, until }) => cause !== lacking.cause || until - from >= MIN_LACKING_MS,
+    );
+  });
+}
+
+/** The state of each service's own traffic. A network that has no route is no part of that traffic. */
+export function serviceTimes(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
+  const own = claims.filter(({ basis }) => basis !== 'routes');
+  return statesOf(termsOf(roster, range, own), (open) =>
+    // A count says nothing about the rest of the traffic.
+    open.some(({ basis }) => basis === 'state') ? best(open, byExtent) : undefined,
+  );
+}
+
+/** The same by the rules of 1.10, with which its bundles still verify: the gravest claim counts, even if it is partial. */
+export const releasedTimes = (roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] =>
+  statesOf(termsOf(roster, range, claims), (open) => best(open, byTraffic));
+
+export const evidenceOf = ({ basis }: Claim) => (basis === 'count' ? 'counted' : 'possible');
+
+/**
+ * The time in which any traffic of each service was readable, whatever the state of the rest. These periods do not overlap each other
+ * either. The newest claim gives the cause, so a lasting one hides no other.
+ */
+export function plaintextTimes(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
+  const plaintext = claims.filter(({ traffic }) => traffic === 'plaintext');
+  return termsOf(roster, range, plaintext).flatMap(({ within, own }) =>
+    partition(within, own, (open) => best(open.toReversed(), byEvidence)),
+  );
 }

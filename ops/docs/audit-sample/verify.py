@@ -167,7 +167,7 @@ def check_totals(files):
     """The table of the report is the sum of periods.csv. Only Arctic derives those periods from the records."""
     rows = list(csv.DictReader(io.StringIO(files['periods.csv'].decode('utf-8-sig'), newline='')))
     for service in json.loads(files['report.json'])['services']:
-        for traffic in ('encrypted', 'rejected', 'plaintext', 'unknown'):
+        for traffic in service.keys() & {'encrypted', 'rejected', 'failed', 'plaintext', 'unknown', 'counted', 'possible'}:
             own = [row for row in rows if (row['Service id'], row['Traffic']) == (service['id'], traffic)]
             total = sum(round(float(row['Seconds']) * 1000) for row in own)
             require(total == service[traffic]['ms'], f'the totals of {service["name"]} differ from periods.csv')

@@ -76,7 +76,7 @@ const said = await withSimulatedCluster(star(2), 2, async (cluster, world) => {
 const plaintextIn = (name: string): number =>
   JSON.parse(
     spawnSync('tar', ['-xzOf', pathOf(name), 'arctic-audit/report.json']).stdout.toString(),
-  ).services.find((one) => one.name === 'from-branch-1').plaintext.ms;
+  ).services.find((one) => one.name === 'from-branch-1').possible.ms;
 
 t.test('a bundle continues an earlier one, also with a control character in a name', async (t) => {
   t.match(said.second, { sound: true, complete: true, warnings: [/^neither report covers the time from /] });

@@ -282,6 +282,7 @@ t.test('exports and seals are events, with their authors', async (t) => {
   ]);
 });
 
+const OVERLAPPING = ['counted', 'possible'];
 const periodsIn = (path: string) =>
   tarFile(path, 'periods.csv')
     .split('\r\n')
@@ -297,7 +298,9 @@ t.test("the periods agree with the clients' own records, and the table is their 
   const { services } = JSON.parse(tarFile(file, 'report.json'));
   const [FATES, wrong] = [{ encrypted: 'carried', plaintext: 'direct', rejected: 'blocked' }, []];
   for (const [name, fates] of said.fates) {
-    const own = periods.filter(({ service }) => service === name);
+    const all = periods.filter(({ service }) => service === name);
+    const own = all.filter(({ traffic }) => !OVERLAPPING.includes(traffic));
+    const unrouted = all.filter(({ cause }) => cause === 'no_route');
     t.strictSame(
       own.slice(1).map(({ from }) => from),
       own.slice(0, -1).map(({ until }) => until),
@@ -309,18 +312,25 @@ t.test("the periods agree with the clients' own records, and the table is their 
     ))
       for (let ms = from + 3_000; ms < until - (traffic === 'encrypted' ? 10_000 : 3_000); ms += 1_000) {
         const fate = fates.find((one) => one.from <= ms && ms < one.until)?.fate;
-        if (fate && fate !== FATES[traffic] && !(fate === 'mixed' && extent === 'part'))
-          wrong.push(`${name} at ${iso(ms)}: ${traffic}, but ${fate}`);
+        const isUnrouted = unrouted.some((one) => one.from <= ms && ms < one.until);
+        const due = isUnrouted ? ['direct', 'mixed'] : [FATES[traffic], extent === 'part' && 'mixed'];
+        if (fate && !due.includes(fate)) wrong.push(`${name} at ${iso(ms)}: ${traffic}, but ${fate}`);
       }
-    for (const traffic of [...Object.keys(FATES), 'unknown'])
+    for (const traffic of [...Object.keys(FATES), 'unknown', ...OVERLAPPING])
       t.equal(
         services.find((one) => one.name === name)[traffic].ms,
-        own.reduce((ms, one) => ms + (one.traffic === traffic ? one.until - one.from : 0), 0),
+        all.reduce((ms, one) => ms + (one.traffic === traffic ? one.until - one.from : 0), 0),
       );
   }
   t.strictSame(wrong.slice(0, 5), []);
-  t.same(new Set(periods.map(({ traffic }) => traffic)), new Set([...Object.keys(FATES), 'unknown']));
-  t.match(periods.at(-1), { site: 'branch-3', traffic: 'unknown', from: Date.parse(said.dead.until) });
+  t.same(
+    new Set(periods.map(({ traffic }) => traffic)),
+    new Set([...Object.keys(FATES), 'unknown', 'possible']),
+  );
+  t.match(
+    periods.findLast(({ traffic }) => !OVERLAPPING.includes(traffic)),
+    { site: 'branch-3', traffic: 'unknown', from: Date.parse(said.dead.until) },
+  );
 });
 
 t.test('a removed, a dead and a restored branch keep their past in a later bundle', async (t) => {
@@ -334,15 +344,18 @@ t.test('a removed, a dead and a restored branch keep their past in a later bundl
       .filter(({ traffic }) => traffic !== 'unknown'),
     past,
   );
-  t.match(past, [{ site: 'branch-1', traffic: 'plaintext', cause: 'no_route' }]);
+  t.match(
+    past.filter(({ cause }) => cause === 'no_route'),
+    [{ site: 'branch-1', traffic: 'possible' }],
+  );
   const lost = after.filter(
     ({ site, from }) => site === 'branch-2' && from > Date.parse(said.times['quiet']),
   );
-  t.match(lost.slice(0, 3), [
-    { traffic: 'unknown' },
-    { traffic: 'plaintext', cause: 'no_route' },
-    { traffic: 'unknown' },
-  ]);
+  const leak = lost.find(({ cause }) => cause === 'no_route');
+  t.match(leak, { traffic: 'possible' });
+  t.ok(
+    lost.some(({ traffic, from, until }) => traffic === 'unknown' && from <= leak.from && leak.from < until),
+  );
   const verdict = JSON.parse(said.later.stdout);
   t.match(verdict, { sound: true, report_check: 'exact', former: [{ name: 'branch-1', copied_by: 'hq' }] });
   t.strictSame(

@@ -580,3 +580,23 @@ t.test('the history says when a former network was blocked, and when it was bypa
     ['direct 60', 'refused 60', 'direct 60'],
   );
 });
+
+t.test('a mistyped network is no leak for an audit, whether it is blocked or released', async (t) => {
+  const { hq, log, clock, branch, update, execute, given, service } = createOffices(t);
+  branch('paris', PARIS);
+  for (const act of [
+    () => given({ type: 'peer.updated', entity: hq, data: { version: '1.11.0' } }),
+    () => update('paris', { add_networks: ['10.1.99.0/24'] }),
+    () => update('paris', { networks: [PARIS, VOICE] }),
+    () => execute((now, at) => ({ events: releaseEvents(now, ['10.1.99.0/24'], at), result: null })),
+  ]) {
+    clock.advance(60_000);
+    act();
+  }
+  const entering = new Set([service('first-paris').id]);
+  const types = ['peer.registered', 'peer.admitted', 'service.created'];
+  t.match(atOnce(exposuresOf(log, { entering, wanted: entering, omits: 'typos' }, types)), {
+    length: 1,
+    0: { traffic: 'direct', detail: VOICE, until: String },
+  });
+});

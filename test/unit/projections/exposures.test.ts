@@ -126,6 +126,29 @@ t.test('a typo, a narrowed route and a deleted service each have a period', asyn
   t.same(problemsAt(301), [], 'a network that never gets a route again is no lasting problem');
 });
 
+t.test('an audit counts the intended network of a typo, and every other lasting loss', async (t) => {
+  const { at, periods } = createEntry(t);
+  const route = (n: number) => added(n, { service_id: WEB, dest_cidr: `10.${n}.0.0/24` });
+  at(1, route(1), route(2), route(3));
+  at(5_000, moved(1, WEB, '10.10.0.0/24'));
+  at(9_000, moved(1, WEB, '10.1.0.0/24'));
+  at(9_100, route(40));
+  at(9_132, moved(40, WEB, '10.4.0.0/24'));
+  at(9_200, moved(2, WEB, '10.22.0.0/24'));
+  at(9_300, deleted(1, WEB));
+  at(9_400, added(5, { service_id: WEB, dest_cidr: '10.1.0.0/24' }), deleted(3, WEB));
+  t.same(
+    periods('possible').map(({ from, until, detail }) => `${from}-${until} ${detail}`),
+    [
+      '5000-9000 any -> 10.1.0.0/24, after a route was changed',
+      '9100-9132 any -> 10.4.0.0/24, until it replaced a network that was probably mistyped',
+      '9200-Infinity any -> 10.2.0.0/24, after a route was changed',
+      '9300-9400 any -> 10.1.0.0/24, after a route was deleted',
+      '9400-Infinity any -> 10.3.0.0/24, after a route was deleted',
+    ],
+  );
+});
+
 for (const seed of seeds('1-6'))
   t.test(`seed ${seed}: an address has a period exactly while a flow to it has lost its route`, async (t) => {
     const { at, periods } = createEntry(t);
