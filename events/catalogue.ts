@@ -68,6 +68,7 @@ import {
   PeerAddressAdopted,
   PeerAdmitted,
   PeerForked,
+  PeerForwardRulesSet,
   PeerHistoryPinned,
   PeerLeft,
   PeerMoved,
@@ -250,6 +251,13 @@ export const CATALOGUE = {
     1,
     ClientNetworksSet,
     'A full member set the client networks of a peer.',
+  ),
+  // Members of 1.7 to 1.10 would refuse a new type from a limited member, so a full member writes it.
+  'peer.forward_rules_set': row(
+    'config',
+    1,
+    PeerForwardRulesSet,
+    "A full member set whether a peer's forward rules decide on carried TCP.",
   ),
   'peer.limited': row(
     'config',

@@ -52,6 +52,7 @@ export const FEATURES = {
   blockedNetworks: { since: '1.11.0', title: 'the block of a network that has left a site' },
   hubRoutes: { since: '1.11.0', title: "the check of a new branch against the hub's routes" },
   internetRoutes: { since: '1.11.0', title: "routes for the internet that except the sites' networks" },
+  forwardRules: { since: '1.11.0', title: 'forward rules for carried TCP' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

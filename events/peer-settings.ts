@@ -55,6 +55,15 @@ const TABLE = {
     title: 'API Access',
     help: "Who can use the peer's API: all clients ('open'), or only requests with the recovery token ('internal').",
   },
+  forward_rules: {
+    kind: 'choice',
+    choices: ['apply', 'skip'],
+    default: 'skip',
+    placeholder: 'MODE',
+    title: 'Forward Rules',
+    help: "Whether the forward rules of the peer's firewall decide on carried TCP, as they do on UDP ('apply'), or TCP skips them ('skip').",
+    added: { event: 'peer.forward_rules_set', feature: 'forwardRules' },
+  },
   // These two have events and a fold of their own (roles/).
   role: {
     kind: 'choice',

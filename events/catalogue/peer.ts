@@ -113,6 +113,11 @@ export const PeerUplinksAnnounced = Type.Object(
   { additionalProperties: false },
 );
 
+export const PeerForwardRulesSet = Type.Object(
+  { forward_rules: Type.Union([Type.Literal('apply'), Type.Literal('skip')]) },
+  { additionalProperties: false },
+);
+
 export const PeerLeft = Type.Object({ peer_id: PeerIdField }, { additionalProperties: false });
 
 /** One of two events under one number: with `body` (the hashed bytes) and the origin's signature over its hash it proves itself. */

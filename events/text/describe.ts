@@ -168,6 +168,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `peer ${name(entity)} is reached at ${d.outside}, through a NAT to ${d.inside}`,
   'peer.ports_announced': (d, entity, name) => `peer ${name(entity)} announced ${settings(d, name)}`,
   'peer.ports_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
+  'peer.forward_rules_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
   'peer.uplinks_set': (d, entity, name) => `uplinks of peer ${name(entity)} set to ${uplinksText(d)}`,
   'peer.uplinks_announced': (d, entity, name) =>
     `peer ${name(entity)} announced the addresses of its uplinks: ${

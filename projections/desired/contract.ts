@@ -233,6 +233,8 @@ export interface DesiredFirewall {
   readonly classes: readonly RouteClass[];
   /** Whether this host serves as an exit with transparent services (it then needs the divert path for replies). */
   readonly transparent_exit: boolean;
+  /** The host's forward chain decides on the SYN of a forwarded client, as on a UDP datagram. */
+  readonly applies_forward_rules?: true;
   /** A service with `reject` names this host as an exit, so the guard holds back the answers of its servers. */
   readonly guarded_exit?: true;
   /** Present with `guarded_exit`. */

@@ -52,6 +52,7 @@ export function deriveServices(
       }),
       ...partnerSources(views, local, tproxy),
       ...(access && { access }),
+      ...(views.peers.get(local)?.forward_rules === 'apply' && { applies_forward_rules: true }),
       ...(networks.length > 0 && { blocked: { networks: networks.map(({ cidr }) => cidr), except } }),
     },
     tproxy,

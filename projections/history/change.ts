@@ -102,6 +102,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'site.local_networks_set',
       'site.networks_blocked',
       'site.networks_released',
+      'peer.forward_rules_set',
     ],
   ],
 ];

@@ -57,6 +57,8 @@ function commandFor(event: AnyNewEvent): string | undefined {
       return `arctic peers update ${entity} --role limited --reach ${event.data.reach.join(',') || "''"}`;
     case 'peer.client_networks_set':
       return `arctic peers update ${entity} --client-networks ${event.data.client_networks.join(',') || "''"}`;
+    case 'peer.forward_rules_set':
+      return `arctic peers update ${entity} --forward-rules ${event.data.forward_rules}`;
     case 'invitation.created':
       return 'arctic peers invite';
     case 'invitation.revoked':

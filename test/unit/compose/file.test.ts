@@ -77,7 +77,7 @@ peers:
 `;
   t.equal(
     faultOf(text)?.message,
-    `cluster.yaml:4:5: peers[0] has no key 'adress'. Did you mean 'address'? It takes name, address, tproxy_port, tunnel_port, uplinks, standby_uplinks, client_networks, api_access, role, reach, shared_address.
+    `cluster.yaml:4:5: peers[0] has no key 'adress'. Did you mean 'address'? It takes name, address, tproxy_port, tunnel_port, uplinks, standby_uplinks, client_networks, api_access, forward_rules, role, reach, shared_address.
     4 |     adress: 10.0.0.1:8080
       |     ^^^^^^
 cluster.yaml:6:14: peers[1].address must be HOST:PORT, so write 10.0.0.2:8080.
