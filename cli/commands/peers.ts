@@ -223,6 +223,11 @@ export const update: Run = async (context, input) => {
   // Of the settings of a peer, only the networks of its site change routes.
   if ((input.flag('dry-run') || given.client_networks) && !(await mayChange(context, input, client, change)))
     return EXIT.success;
+  if (given.forward_rules && Object.keys(given).length === 1) {
+    const { is_local, role } = await client.get(change.path);
+    // A full member writes this setting for a limited one.
+    if (is_local && role === 'limited') await client.put('/v1/peers/self/forward-rules', { body: given });
+  }
   const row = await client.put(change.path, change);
   if (role !== undefined) {
     // The role is set, also if this credential may not list the peers.

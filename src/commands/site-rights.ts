@@ -228,6 +228,9 @@ export function* requiringSiteRights(
       case 'service.chosen_flows_reset':
         requireOwn(event.entity);
         break;
+      case 'peer.forward_rules_set':
+        if (event.entity !== site) throw refuse('may change only its own forward rules');
+        break;
       case 'service.lock_set':
         throw refuse('may neither lock nor unlock a service');
       default:

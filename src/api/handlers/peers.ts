@@ -1,5 +1,6 @@
 import { type Static, Type } from 'typebox';
 import type { PeerId } from '../../../events/brand.ts';
+import { PeerForwardRulesSet } from '../../../events/catalogue/peer.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { supports } from '../../../events/features.ts';
@@ -185,6 +186,12 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     executor.execute(commandOf(request, id), (now, at) => decideUpdatePeer(now, id, command, at));
     const peer = requirePeer(views, id);
     return reply.header('etag', etag(peer.version)).send(withLine(peer));
+  });
+
+  app.put('/v1/peers/self/forward-rules', { schema: { body: PeerForwardRulesSet } }, (request, reply) => {
+    const id = request.caller.site?.id ?? context.identity.peerId;
+    executor.execute(commandOf(request), (now, at) => decideUpdatePeer(now, id, request.body, at));
+    return reply.code(204).send();
   });
 
   app.post('/v1/peers/:id/hint', { schema: { params: PeerParams, body: HintBody } }, async (request) => {

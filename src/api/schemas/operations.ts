@@ -199,6 +199,13 @@ export const OPERATIONS = {
     scope: 'peers.write',
     answers: { 200: PeerWithLine },
   },
+  'PUT /v1/peers/self/forward-rules': {
+    id: 'setOwnForwardRules',
+    summary: "Set this host's forward_rules, also on a limited member",
+    scope: 'peers.write',
+    forSites: 'change',
+    answers: { 204: Type.Null() },
+  },
   'POST /v1/peers/:id/hint': {
     id: 'hintPeerAddress',
     summary: 'Give this agent alone another address of a peer',

@@ -179,7 +179,14 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       setAdmission: 'INVALID_REQUEST',
       reportSharedAddress: 'INVALID_REQUEST',
     };
-    const ofItself = ['leaveCluster', 'createCredential', 'resumeChanges', 'rewindHistory', 'writeAsPeer'];
+    const ofItself = [
+      'leaveCluster',
+      'createCredential',
+      'resumeChanges',
+      'rewindHistory',
+      'writeAsPeer',
+      'setOwnForwardRules',
+    ];
     for (const [name, operation] of Object.entries(OPERATIONS)) {
       const [method = ''] = name.split(' ');
       if (method === 'GET' || 'transient' in operation || ofItself.includes(operation.id)) continue;
