@@ -45,6 +45,8 @@ export interface Suspect {
   readonly text: string;
   /** It stops every packet like the sample. */
   readonly isCertain: boolean;
+  /** It is a forward rule that the operator means for such traffic, on a host with `--forward-rules apply`. */
+  readonly isIntended?: true;
 }
 
 /**

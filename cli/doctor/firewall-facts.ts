@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { isNarrowed } from '../../events/net/route-choice.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import type { Client } from '../client/client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
@@ -9,52 +10,63 @@ import { readListeners } from './sockets.ts';
 
 type Options = Parameters<typeof inspectFirewall>[0];
 
-/** The host's firewall against its peers and routes. An entry's routes are in its kernel; only the agent knows those of an exit. */
-export async function firewallFacts(
-  client: Client,
-  { kernel, services = [], peers = [] }: Facts,
-  ports: Options['ports'],
-  gaps: string[],
-): Promise<Partial<Facts>> {
-  if (kernel?.nftables !== true) return {};
-  const addresses = new Map(
+/** By the id of the peer. A host name is left out. */
+export const ipAddresses = (peers: readonly { readonly id: string; readonly address?: string | null }[]) =>
+  new Map(
     peers
       .map(({ id, address }) => [id, (address ?? '').replace(/^\[|\]?:\d+$/g, '')] as const)
       .filter(([, host]) => isIP(host) !== 0),
   );
-  async function otherRoutes() {
-    const ids = new Set(
-      services
-        .filter(({ fromHere, toHere, routes }) => (fromHere || toHere) && routes > 0)
-        .map(({ id }) => id),
+
+/** An entry's plain routes are in its kernel. Only the agent knows the narrowed ones, and those of an exit. */
+export async function askConfiguration(client: Client): ReturnType<NonNullable<Options['configuration']>> {
+  const peers = await client.list('/v1/peers', 'peers');
+  const self = peers.find(({ is_local }) => is_local);
+  const addresses = ipAddresses(peers);
+  const routes = (await client.list('/v1/services', 'services')).flatMap((service) => {
+    const side = service.source_peer_id === self?.id ? ('entry' as const) : ('exit' as const);
+    if (side === 'exit' && !namedExits(service).some((exit) => exit === self?.id)) return [];
+    const listed = (side === 'entry' ? service.routes.filter(isNarrowed) : service.routes).flatMap(
+      withNetworks,
     );
-    const all = ids.size === 0 ? [] : await client.list('/v1/services', 'services');
-    const entering = new Set(services.filter(({ fromHere }) => fromHere).map(({ id }) => id));
-    // The kernel's maps give the plain routes of an entry, but only pieces of the narrowed ones.
-    const listed = all
-      .filter(({ id }) => ids.has(id))
-      .flatMap(({ id, routes, source_peer_id }) =>
-        (entering.has(id) ? routes.filter(isNarrowed) : routes).flatMap(withNetworks).map((route) => ({
-          ...route,
-          side: entering.has(id) ? ('entry' as const) : ('exit' as const),
-          entryAddress: addresses.get(source_peer_id),
-        })),
-      );
     // The interface of a service captures every destination.
-    const interfaces = (['entry', 'exit'] as const)
-      .filter((side) =>
-        services.some((one) => one.requiresInterface && (side === 'entry' ? one.fromHere : one.toHere)),
-      )
-      .map((side) => ({ side, source_cidr: null, dest_cidr: '0.0.0.0/0' }));
-    return [...interfaces, ...listed];
-  }
+    const all = service.requires_interface ? [{ source_cidr: null, dest_cidr: '0.0.0.0/0' }] : [];
+    return [...all, ...listed].map((route) => ({
+      ...route,
+      side,
+      entryAddress: addresses.get(service.source_peer_id),
+    }));
+  });
+  return {
+    name: self?.name,
+    appliesForwardRules: self?.forward_rules === 'apply',
+    siteNetworks: self?.site_id === undefined ? undefined : (self.client_networks ?? []),
+    routes,
+  };
+}
+
+/** The host's firewall against its peers and routes. */
+export async function firewallFacts(
+  client: Client,
+  { kernel, services, peers = [] }: Facts,
+  ports: Options['ports'],
+  gaps: string[],
+): Promise<Partial<Facts>> {
+  if (kernel?.nftables !== true) return {};
   try {
-    const { gaps: unchecked, ...found } = await inspectFirewall({
+    const {
+      gaps: unchecked,
+      stopsClients: _stops,
+      undecidedLans: _lans,
+      ...found
+    } = await inspectFirewall({
       ports,
       parentInterface: kernel.parentInterface,
-      peers: [...addresses.values()],
+      peers: [...ipAddresses(peers).values()],
       listening: readListeners().filter(({ loopback }) => !loopback),
-      otherRoutes,
+      // Without an agent the setting is unknown, so only the forward chain is judged, which both values need.
+      configuration: async () =>
+        services ? askConfiguration(client) : { appliesForwardRules: true, routes: [] },
     });
     gaps.push(...unchecked);
     return { ...found, kernel: { ...kernel, ...found.kernel } };

@@ -27,7 +27,9 @@ export interface Facts {
   readonly host?: HostFacts;
   readonly kernel?: KernelFacts;
   readonly lockedSysctls?: readonly LockedSysctl[];
-  readonly bypassedRules?: readonly BypassedRule[];
+  readonly bypassedRules?: readonly SkippedRule[];
+  /** Rules that add flows to a flowtable. */
+  readonly offloadingRules?: readonly Omit<PortRule, 'ports'>[];
   /** Destination NAT in prerouting that the dials of this exit miss. */
   readonly missedTranslations?: readonly BypassedRule[];
   readonly ownPorts?: OwnPortFacts;
@@ -149,6 +151,8 @@ export interface PortRule extends FirewallChain {
   readonly rule: string;
   /** Such as `TCP 22`. */
   readonly ports: readonly string[];
+  /** It opens the agent's ports. Only for ufw and firewalld. */
+  readonly command?: string;
 }
 
 /** About the addresses of this host that routes cover. */
@@ -161,7 +165,7 @@ export interface OwnPortFacts {
   readonly unguarded: readonly string[];
 }
 
-/** A forward rule that may refuse connections which routes carry past it. */
+/** A rule that carried TCP does not meet. */
 export interface BypassedRule extends FirewallChain {
   /** In its chain, from 1; null for the chain's policy. */
   readonly position: number | null;
@@ -169,7 +173,17 @@ export interface BypassedRule extends FirewallChain {
   readonly routes: readonly string[];
 }
 
+/** A forward rule that may refuse connections under `--forward-rules apply`. */
+export interface SkippedRule extends BypassedRule {
+  /** Such as `some TCP from guest0 to other sites`. */
+  readonly ways: readonly string[];
+}
+
+export type FirewallProgram = 'ufw' | 'firewalld' | 'Docker';
+
 export interface FirewallObstacle {
+  /** The program that manages the chain. The steps are then in its terms, and last. */
+  readonly program?: FirewallProgram;
   /** The cause is a reverse path check. */
   readonly reversePath?: true;
   readonly table: string;

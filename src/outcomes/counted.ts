@@ -2,6 +2,7 @@
 import type { Clock } from '../../events/clock.ts';
 import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../../events/deviation.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { isHexIn } from '../../events/net/cidr.ts';
 import { type Recurring, recurring } from '../../events/recurring.ts';
 import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
@@ -17,6 +18,13 @@ import type { Growth } from './growth.ts';
 import type { WatchRecovery } from './recovery.ts';
 import { createRuns, keyOf, QUIET_MS, type Remains } from './runs.ts';
 
+interface Setting {
+  /** The host has `--forward-rules apply`. */
+  readonly applies?: boolean;
+  /** The client is at another site, as at a hub. */
+  readonly isFromTunnel?: boolean;
+}
+
 export interface CountedDeps {
   readonly clock: Clock;
   readonly nft: Pick<Nft, 'tallies'>;
@@ -28,7 +36,7 @@ export interface CountedDeps {
   /** The host has had no traffic and no change for a while. */
   readonly isIdle: () => boolean;
   /** Names the rule of another program that may be the cause. */
-  readonly explain: (growth: Growth, sample: SampleFlow) => Promise<Suspect | null>;
+  readonly explain: (growth: Growth & Setting, sample: SampleFlow) => Promise<Suspect | null>;
   readonly watchRecovery: WatchRecovery;
   /** Whether a client's site keeps it local, so that its refusal is intended. */
   readonly isLocal?: (serviceId: string, client: string) => boolean;
@@ -50,6 +58,9 @@ const LEAST_DROPS = 3;
 const EXPLAIN_MS = 30_000;
 /** A fault without packets is explained again so often, to see whether its rule is gone. */
 const RECHECK_MS = 3_000;
+
+/** A reading compares at most this many dropped flows of a service with the forward rules. They stand for the others. */
+const MAX_JUDGED = 8;
 
 const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' };
 
@@ -106,6 +117,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
         const found = await deps.explain(growth, sampleOf(growth.packet)).catch(() => suspect);
         checked = { at: clock.monotonic(), found };
       }
+      if (checked.found?.isIntended) return false;
       if (checked.found?.isCertain) return true;
       const isCauseGone = suspect !== null && (suspect.isCertain || checked.found === null);
       return !isCauseGone && !recovery.hasPassed();
@@ -152,6 +164,24 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     );
   }
 
+  /** With `--forward-rules apply`, the drops of the operator's own forward rules are no fault. Gives the rest, the largest first. */
+  async function faultsIn(
+    all: readonly Growth[],
+    { firewall, tproxy }: DesiredTunnels,
+  ): Promise<readonly Growth[]> {
+    const sorted = all.toSorted((a, b) => b.count - a.count);
+    if (!firewall.applies_forward_rules || sorted[0]?.outcome !== 'dropped') return sorted;
+    for (const [at, growth] of sorted.slice(0, MAX_JUDGED).entries()) {
+      const isFromTunnel = tproxy.exits.some(({ kept_sources }) =>
+        isHexIn(kept_sources, growth.packet.source),
+      );
+      const known = { ...growth, applies: true, isFromTunnel };
+      const found = await deps.explain(known, sampleOf(growth.packet)).catch(() => null);
+      if (!found?.isIntended) return [known, ...sorted.slice(at + 1)];
+    }
+    return [];
+  }
+
   async function read(): Promise<void> {
     const desired = await deps.desired();
     const before = last;
@@ -170,8 +200,10 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
     for (const [key, { of, grewAt }] of streaks)
       if (clock.monotonic() - grewAt >= QUIET_MS && !runs.has(of)) streaks.delete(key);
-    for (const [key, all] of groupBy(grown, keyOf)) {
-      const largest = all.reduce((a, b) => (b.count > a.count ? b : a));
+    for (const [key, group] of groupBy(grown, keyOf)) {
+      const all = await faultsIn(group, desired);
+      const [largest] = all;
+      if (largest === undefined) continue;
       const count = all.reduce((sum, one) => sum + one.count, 0);
       // A note counts only once it has stayed for a while.
       await report(key, { ...largest, count }, largest.outcome === 'dropped' ? since - SETTLE_MS : since);

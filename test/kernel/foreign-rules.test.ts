@@ -11,7 +11,12 @@ const [host] = await makeSpaces(t, 'gateway');
 await host.exec(
   'sh',
   '-ec',
-  'ip link add wan0 up type veth peer name far; ip link set far up; ip address add 10.3.0.7/16 dev wan0',
+  'ip link add wan0 up type veth peer name far; ip link set far up; ip address add 10.3.0.7/16 dev wan0; ip route add default dev wan0',
+);
+await host.exec(
+  'sh',
+  '-ec',
+  'ip link add lan0 up type veth peer name near; ip link set near up; ip address add 10.1.0.1/24 dev lan0',
 );
 const kernel = createKernel({ netnsPath: host.path });
 await kernel.start();
@@ -21,7 +26,7 @@ t.teardown(() => kernel.stop());
 async function load(script: string) {
   await host.exec('sh', '-ec', `nft flush ruleset; ${script}`);
   return survey(kernel, {
-    otherRoutes: async () => [{ side: 'entry', source_cidr: null, dest_cidr: '10.3.0.0/16' }],
+    configuration: async () => ({ routes: [{ side: 'entry', source_cidr: null, dest_cidr: '10.3.0.0/16' }] }),
   });
 }
 const nft = (hook: string, rules: string, below = '') =>
@@ -32,7 +37,8 @@ t.test('forward rules that a route bypasses', async (t) => {
   for (const [script, expected] of [
     [forward('ct state invalid drop; udp dport 53 drop; ip6 daddr fd00::/8 drop'), []],
     [forward('ip daddr 10.4.0.1 drop; ip daddr 10.3.0.1 drop; ip daddr 10.0.0.0/9 drop'), ['top 2', 'top 3']],
-    [forward('oifname docker0 drop; oifname wan0 tcp dport { 22, 23 } reject'), ['top 2']],
+    [forward('oifname wan0 drop; oifname "arctun*" tcp dport { 22, 23 } reject'), ['top 2']],
+    [forward('iifname lan0 oifname != wan0 drop'), ['top 1']],
     [forward('policy drop; tcp dport 443 accept'), ['top null']],
     [forward('policy drop; ip daddr 10.0.0.0/8 accept; reject'), []],
     [forward('iifname lan0 jump below; drop', 'ip saddr 10.1.0.9 drop;'), ['below 1', 'top 2']],
@@ -41,11 +47,7 @@ t.test('forward rules that a route bypasses', async (t) => {
     ['iptables-nft -A FORWARD -m conntrack --ctstate INVALID -j DROP; ip6tables-nft -P FORWARD DROP', []],
   ] as const) {
     const found = (await load(script)).bypassedRules;
-    t.strictSame(
-      found.map(({ chain, position }) => `${chain} ${position}`),
-      expected,
-      script,
-    );
+    t.strictSame(found.map(({ chain, position }) => `${chain} ${position}`).sort(), expected, script);
   }
 });
 
@@ -58,7 +60,7 @@ t.test('a narrowed route bypasses only the rules for its traffic', async (t) => 
     [{ protocol: 'tcp', ports: '445,8101', except_cidrs: ['10.3.9.6/31'] }, []],
   ] as const) {
     const route = { side: 'entry', source_cidr: null, dest_cidr: '10.3.0.0/16', ...choice } as const;
-    const { bypassedRules } = await survey(kernel, { otherRoutes: async () => [route] });
+    const { bypassedRules } = await survey(kernel, { configuration: async () => ({ routes: [route] }) });
     t.strictSame(bypassedRules.map(({ position }) => position).sort(), expected, JSON.stringify(choice));
   }
 });
@@ -85,9 +87,9 @@ t.test('destination NAT that the dials of an exit miss', async (t) => {
   ] as const) {
     await load(script);
     const { missedTranslations } = await survey(kernel, {
-      otherRoutes: async () => [
-        { side: 'exit', source_cidr: null, dest_cidr: '10.0.0.0/8', entryAddress: '10.3.0.9' },
-      ],
+      configuration: async () => ({
+        routes: [{ side: 'exit', source_cidr: null, dest_cidr: '10.0.0.0/8', entryAddress: '10.3.0.9' }],
+      }),
     });
     t.strictSame(
       missedTranslations.map(({ chain, position }) => `${chain} ${position}`),

@@ -1,6 +1,7 @@
-import { asRoot } from '../../../events/remedy.ts';
+import { asOperator, asRoot, step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { BypassedRule } from '../facts.ts';
+import type { BypassedRule, FirewallObstacle } from '../facts.ts';
 
 const NAMED = 3;
 
@@ -10,9 +11,9 @@ function some(items: readonly string[]): string {
 }
 
 /** One for each chain: a firewall may have hundreds of rules. */
-function byChain(
-  rules: readonly BypassedRule[],
-  tell: (rule: BypassedRule, names: string, routes: string) => Instance,
+function byChain<Rule extends BypassedRule>(
+  rules: readonly Rule[],
+  tell: (rule: Rule, names: string, routes: string, all: readonly Rule[]) => Instance,
 ): readonly Instance[] {
   const chains = new Map(rules.map((rule) => [`${rule.table} ${rule.chain}`, rule]));
   return [...chains].map(([subject, first]) => {
@@ -22,26 +23,68 @@ function byChain(
       own.map(({ position }) => (position === null ? 'the drop policy' : `rule ${position}`)),
     );
     const routes = some(own.flatMap((rule) => rule.routes.map((route) => `the route ${route}`)));
-    return { subject, ...tell(first, names, routes) };
+    return { subject, ...tell(first, names, routes, own) };
   });
 }
+
+export const obstacleText = ({ table, chain, refuses, reversePath, program }: FirewallObstacle): string =>
+  `${program ?? `the chain ${chain} of table ${table}`} ${reversePath ? 'has a strict reverse path filter' : 'drops unexpected packets'} and has no rule for ${refuses}.`;
+
+export const FIREWALL_OBSTRUCTS: Condition = {
+  code: 'host-firewall-obstructs',
+  severity: 'warning',
+  area: 'kernel',
+  summary:
+    "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables.",
+  symptoms: ['Traffic is not being routed', 'Connection timeout'],
+  dependsOn: ['host-no-privilege'],
+  detect: ({ kernel }) =>
+    kernel?.obstacles.map((one) => ({
+      subject: `${one.table} ${one.chain}`,
+      text: obstacleText(one),
+      steps: one.steps,
+    })),
+};
 
 export const FORWARD_RULES_BYPASSED: Condition = {
   code: 'host-forward-rules-bypassed',
   severity: 'warning',
   area: 'kernel',
   summary:
-    "A firewall rule in the host's forward chain has no effect on TCP traffic that Arctic carries, because that traffic skips the forward chain.",
+    "A rule in the host's forward chain has no effect on the TCP that Arctic carries, because the peer has '--forward-rules skip'.",
   dependsOn: ['host-no-privilege'],
-  detect: ({ bypassedRules }) =>
+  detect: ({ bypassedRules, ownRole, kernel }) =>
     bypassedRules &&
-    byChain(bypassedRules, ({ table, chain, listing }, names, routes) => ({
-      text: `TCP on ${routes} bypasses ${names} in the forward chain ${chain} of table ${table}. Ports that the chain blocks are reachable through Arctic.`,
+    byChain(bypassedRules, ({ table, chain, listing }, names, routes, all) => ({
+      text: `TCP on ${routes} skips ${names} in the forward chain ${chain} of table ${table}. With '--forward-rules apply', the chain would block ${some(all.flatMap(({ ways }) => ways))}.`,
       steps: [
         asRoot('Review the rules.', listing),
-        asRoot(
-          'To keep blocking this traffic, move the firewall rules to a prerouting chain on the entry, or exclude the blocked ports from the Arctic route.',
+        ...(kernel?.obstacles.some(({ refuses }) => refuses === 'traffic of tunnels')
+          ? [step('Allow the traffic that should pass. See host-firewall-obstructs.')]
+          : []),
+        asOperator(
+          'Apply the rules to TCP.',
+          `arctic peers update ${shellWord(ownRole?.name ?? 'PEER')} --forward-rules apply`,
         ),
+      ],
+    })),
+};
+
+export const FLOWTABLE: Condition = {
+  code: 'host-flowtable',
+  severity: 'info',
+  area: 'kernel',
+  summary:
+    "An nftables flowtable forwards established flows past Arctic's rules. A flow that began before its route existed stays unencrypted, even with 'reject'.",
+  symptoms: ['Traffic goes past a service'],
+  dependsOn: ['host-no-privilege'],
+  detect: ({ offloadingRules }) =>
+    offloadingRules?.map(({ rule, listing }) => ({
+      subject: rule,
+      text: `${rule} adds flows to a flowtable. Their packets skip Arctic's rules, so a new route, 'reject' or an access rule may miss a running flow.`,
+      steps: [
+        asRoot('Review the rule.', listing),
+        asRoot('Exclude the networks of other sites from it, as source and as destination.'),
       ],
     })),
 };

@@ -3,7 +3,12 @@ import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Advice, Condition } from '../contract.ts';
 import type { KernelFacts } from '../facts.ts';
 import { RESTART, SYNC_CLOCK } from '../steps.ts';
-import { FORWARD_RULES_BYPASSED, TRANSLATION_MISSED } from './forward-rules.ts';
+import {
+  FIREWALL_OBSTRUCTS,
+  FLOWTABLE,
+  FORWARD_RULES_BYPASSED,
+  TRANSLATION_MISSED,
+} from './forward-rules.ts';
 import { of } from './of-facts.ts';
 import { OWN_PORT_CONDITIONS } from './own-ports.ts';
 
@@ -326,30 +331,21 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
     dependsOn: ['host-no-privilege'],
     detect: ({ kernel, peers }) =>
-      kernel?.closedInputs.map(({ table, chain, rule, ports, listing }) => ({
+      kernel?.closedInputs.map(({ table, chain, rule, ports, listing, command }) => ({
         // The peers get around these ports.
         ...(peers?.some(({ fallbacks }) => fallbacks) &&
           peers.every(({ state }) => state === 'active') && { severity: 'info' as const }),
         subject: `${table} ${chain}`,
         text: `${rule} blocks peers from ${ports.join(', ')}.`,
-        steps: [asRoot('List the chain, and add a rule that accepts those ports from the peers.', listing)],
+        steps: [
+          command
+            ? asRoot("Open the agent's ports.", command)
+            : asRoot('List the chain, and add a rule that accepts those ports from the peers.', listing),
+        ],
       })),
   },
-  {
-    code: 'host-firewall-obstructs',
-    severity: 'warning',
-    area: 'kernel',
-    summary:
-      "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the rule to add for nftables, iptables or firewalld.",
-    symptoms: ['Traffic is not being routed', 'Connection timeout'],
-    dependsOn: ['host-no-privilege'],
-    detect: ({ kernel }) =>
-      kernel?.obstacles.map(({ table, chain, refuses, steps, reversePath }) => ({
-        subject: `${table} ${chain}`,
-        text: `the chain ${chain} of table ${table} ${reversePath ? 'has a strict reverse path filter' : 'drops unexpected packets'} and has no rule for ${refuses}.`,
-        steps,
-      })),
-  },
+  FIREWALL_OBSTRUCTS,
+  FLOWTABLE,
   FORWARD_RULES_BYPASSED,
   TRANSLATION_MISSED,
   ...OWN_PORT_CONDITIONS,

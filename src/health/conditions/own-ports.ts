@@ -55,7 +55,7 @@ export const OWN_PORT_CONDITIONS: readonly Condition[] = [
             'firewall-cmd --list-all-zones',
           ),
           asRoot(
-            'If this host is an entry, run the checks again. The output then suggests narrower rules to use instead.',
+            'If this host is an entry, run the checks again. The output then has the commands that replace the rule.',
             'arctic doctor',
           ),
         ],

@@ -13,6 +13,12 @@ export function iptablesOf({ family, name, legacy, chains }: NftTable): string |
 
 export const isFirewalld = ({ name }: NftTable): boolean => name === 'firewalld';
 
+/** A disabled ufw leaves some of its chains behind, but not those of the user's rules. */
+export function programOf(table: NftTable): 'firewalld' | 'ufw' | undefined {
+  if (isFirewalld(table)) return 'firewalld';
+  return table.chains.some(({ name }) => /^ufw6?-user-forward$/.test(name)) ? 'ufw' : undefined;
+}
+
 export const tableName = (table: NftTable): string =>
   table.legacy ? `${table.name} of ${iptablesOf(table)}` : `${table.family} ${table.name}`;
 
@@ -27,3 +33,10 @@ export function chainFacts({ table, chain }: Pick<Place, 'table' | 'chain'>) {
     : `nft list chain ${tableName(table)} ${chain}`;
   return { table: tableName(table), chain, listing };
 }
+
+const TUNNEL_PREFIX = Buffer.from('arctun').toString('hex');
+/** Whether the operator has written a rule for the tunnels' interfaces. */
+export const namesTunnels = ({ chains, sets }: NftTable): boolean =>
+  JSON.stringify([chains.map(({ rules }) => rules.map(({ expressions }) => expressions)), sets]).includes(
+    TUNNEL_PREFIX,
+  );

@@ -1,15 +1,19 @@
-/** Finds the rules that stop carried traffic, by following ordinary packets of each route. Pure. */
+/** Finds the rules that stop carried traffic, by following the packets of each route's clients. Pure. */
 
-import type { FirewallObstacle } from '../../health/facts.ts';
-import { addressBits, type Bits, word } from '../../kernel/rule-walk/bits.ts';
+import { groupBy } from '../../../events/group-by.ts';
+import type { FirewallObstacle, FirewallProgram } from '../../health/facts.ts';
+import type { NftTable } from '../../kernel/contract.ts';
+import { word } from '../../kernel/rule-walk/bits.ts';
 import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { inTurn, walk } from '../../kernel/rule-walk/walk.ts';
 import { PRIORITY } from '../../rules/hooks.ts';
 import { MARK } from '../../rules/state.ts';
-import { ruleName, tableName } from './names.ts';
-import { admitArrivals, admitCaptured, beyondHost, forwardTunnels } from './remedies.ts';
+import { type Crossing, firstPacket } from './crossings.ts';
+import { namesTunnels, programOf, ruleName, tableName } from './names.ts';
+import type { Openings } from './openings.ts';
+import { admitArrivals, admitCaptured, forwardTunnels } from './remedies.ts';
 import {
   type CarriedRoute,
   endOf,
@@ -20,71 +24,96 @@ import {
   walkFromTunnel,
 } from './traffic.ts';
 
-/** Stand-ins on a host without routes. */
-const FUTURE_ROUTES = (['entry', 'exit'] as const).map((side) => ({
-  side,
-  source_cidr: null,
-  dest_cidr: '198.18.0.0/15',
-}));
-/** Firewalls trust these interfaces, which would hide that they refuse the clients on all others. */
-const INTERNAL = /^(lo$|docker|br-[0-9a-f]{12}|virbr|podman|cni)/;
-
-/** The rule that refuses the first packet, if all are certainly refused. */
-const refusalOf = (walks: readonly Walk[]): Refusal | undefined =>
-  walks.some(({ packet }) => packet) ? undefined : walks[0]?.refusals.at(-1);
-
-/** One for each interface where clients of an entry's route may be. */
-function clientsOf(host: Host, route: CarriedRoute) {
-  const { from } = networksOf(route);
-  if (route.arrival) return [{ arrival: route.arrival, source: endOf(sampleOf(from)) }];
-  return ownAddresses(host, from)
-    .filter(({ link }) => !INTERNAL.test(link.name))
-    .map(({ link, cidr }) => ({
-      arrival: link,
-      source: endOf(sampleOf(route.source_cidr ? from : addressBits(cidr))),
-    }));
+export interface Gateway {
+  readonly name: string;
+  /** It has `--forward-rules apply`. */
+  readonly applies: boolean;
+  readonly routes: readonly CarriedRoute[];
+  readonly crossings: readonly Crossing[];
+  readonly openings: Openings;
 }
 
-/** A captured connection reaches the input chain with its original destination, and with the agent's mark. */
-function refusesCaptured(host: Host, route: CarriedRoute, address: Bits): Refusal | undefined {
-  const known = {
-    kind: 'syn',
-    destination: endOf(address),
-    tracking: 'tracked',
-    mark: word(MARK.service + 1),
-  } as const;
+type Extent = Parameters<typeof firstPacket>[2];
+
+/** The rule that refuses the first crossing, if all are certainly refused. */
+function refusalOf(crossings: readonly Crossing[], follow: (one: Crossing) => Walk): Refusal | undefined {
+  const [first] = crossings;
+  return first && crossings.every((one) => !follow(one).packet) ? follow(first).refusals.at(-1) : undefined;
+}
+
+/** A captured connection reaches the input chain with the agent's mark. After the forward rules, its SYN arrives over loopback. */
+function walkInput(host: Host, crossing: Crossing, applies: boolean, extent: Extent): Walk {
+  const syn = { ...firstPacket(crossing, 'syn', extent), mark: word(MARK.service + 1) };
   const own = { hook: 'input', priority: PRIORITY, to: { mark: word(MARK.own + 1) } } as const;
-  return refusalOf(
-    clientsOf(host, route).map((client) => walk(host, ['input'], newPacket({ ...known, ...client }), [own])),
+  const packets: readonly Packet[] = applies
+    ? [
+        { ...syn, arrival: host.links.find(({ name }) => name === 'lo') },
+        { ...syn, kind: 'ack', role: 'later' },
+      ]
+    : [syn];
+  return inTurn(
+    syn,
+    packets.map((packet) => () => walk(host, ['input'], packet, [own])),
   );
 }
 
-function refusesForwarding(host: Host, route: CarriedRoute): Refusal | undefined {
-  const { from, to } = networksOf(route);
-  const ways =
-    route.side === 'entry'
-      ? clientsOf(host, route).map((client) => ({ ...client, departure: TUNNEL }))
-      : (route.departure
-          ? [route.departure]
-          : clientsOf(host, { ...route, arrival: undefined }).map(({ arrival }) => arrival)
-        ).map((departure) => ({ source: endOf(sampleOf(from)), arrival: TUNNEL, departure }));
-  return refusalOf(
-    ways.map((way) => {
-      const sent = newPacket({ ...way, kind: 'udp', destination: endOf(sampleOf(to)), tracking: 'tracked' });
-      const reply: Packet = {
-        ...sent,
-        role: 'reply',
-        source: sent.destination,
-        destination: sent.source,
-        arrival: way.departure,
-        departure: way.arrival,
-      };
-      return inTurn(
-        sent,
-        [sent, reply].map((packet) => () => walk(host, ['forward'], packet)),
-      );
-    }),
+/** With `apply` the forward rules see the SYN of a connection, and otherwise only the other protocols. */
+function walkForward(host: Host, crossing: Crossing, applies: boolean, extent: Extent): Walk {
+  const sent = firstPacket(crossing, applies ? 'syn' : 'udp', extent);
+  const reply: Packet = {
+    ...sent,
+    kind: 'udp',
+    role: 'reply',
+    source: sent.destination,
+    destination: sent.source,
+    arrival: crossing.departure,
+    departure: crossing.arrival,
+  };
+  // The replies of TCP pass no forward rule.
+  return inTurn(
+    sent,
+    (applies && extent === 'all' ? [sent] : [sent, reply]).map(
+      (packet) => () => walk(host, ['forward'], packet),
+    ),
   );
+}
+
+/**
+ * The directions in which the table refuses every ordinary packet. With `apply`, a table that lets some client through is taken at
+ * its word if it has rules for the tunnels, or if the refusing rule names an address.
+ */
+function refusedDirections(host: Host, table: NftTable, crossings: readonly Crossing[], applies: boolean) {
+  const follow = (extent: Extent) => (one: Crossing) => walkForward(host, one, applies, extent);
+  const isDeliberate = (one: Crossing, refusal: Refusal): boolean => {
+    if (!applies || refusalOf(crossings, follow('all'))) return false;
+    const any = '*'.repeat(one.to.length);
+    const elsewhere = refusalOf([{ ...one, from: any, to: any }], follow('one'));
+    return !elsewhere || ruleName(elsewhere) !== ruleName(refusal) || namesTunnels(table);
+  };
+  return [...groupBy(crossings, ({ direction, to }) => `${direction} ${to.length}`).values()].flatMap(
+    (all) => {
+      const [first, refusal] = [all[0], refusalOf(all, follow('one'))];
+      return first && refusal && !isDeliberate(first, refusal) ? { crossing: first, refusal } : [];
+    },
+  );
+}
+
+/** An accept in DOCKER-USER would override the operator's own rules in FORWARD, so Docker counts only if there are none. */
+function forwardingProgram(
+  host: Host,
+  table: NftTable,
+  crossings: readonly Crossing[],
+): FirewallProgram | undefined {
+  const isDockers = () =>
+    table.chains.some(({ name }) => name === 'DOCKER-USER') &&
+    crossings.every((one) =>
+      (['syn', 'udp'] as const).every((kind) =>
+        walk(host, ['forward'], firstPacket(one, kind, 'all')).refusals.every(
+          ({ chain, position }) => position === null || chain === 'DOCKER-USER',
+        ),
+      ),
+    );
+  return programOf(table) ?? (isDockers() ? 'Docker' : undefined);
 }
 
 /** The prerouting rules that refuse a packet because it comes from a tunnel: reverse path checks, and guards of an address. */
@@ -135,35 +164,34 @@ const obstacle = (
   { table, chain }: Refusal,
   refuses: FirewallObstacle['refuses'],
   steps: FirewallObstacle['steps'],
-): FirewallObstacle => ({ table: tableName(table), chain, refuses, steps });
+  program?: FirewallProgram,
+): FirewallObstacle => ({ table: tableName(table), chain, refuses, steps, ...(program && { program }) });
 
-function obstaclesOfTable(host: Host, present: readonly CarriedRoute[]): readonly FirewallObstacle[] {
-  const routes = present.length > 0 ? present : FUTURE_ROUTES;
-  const captured = routes
-    .filter(({ side }) => side === 'entry')
-    .flatMap((route) =>
-      beyondHost(host, networksOf(route).to).map((network) => ({
-        network,
-        // One address in each half: a rule may be for a route that has since been widened.
-        refusal:
-          refusesCaptured(host, route, sampleOf(network)) ??
-          refusesCaptured(host, route, sampleOf(network, '10110101')),
-      })),
-    );
-  const forwarded = routes.map((route) => ({ side: route.side, refusal: refusesForwarding(host, route) }));
-  return [
-    ...byChain(captured).map(({ refusal, all }) =>
+function obstaclesOfTable(whole: Host, table: NftTable, gateway: Gateway) {
+  const { name, applies, routes, openings } = gateway;
+  const host = { ...whole, tables: [table] };
+  const crossings = gateway.crossings.filter(({ to }) => table.family !== (to.length === 32 ? 'ip6' : 'ip'));
+  const outward = crossings.filter(({ direction }) => direction === 'outward');
+  const captured = [...groupBy(outward, ({ route }) => route).values()].map((all) => ({
+    refusal: refusalOf(all, (one) => walkInput(host, one, applies, 'one')),
+  }));
+  const forwarded = refusedDirections(host, table, crossings, applies);
+  const obstacles = [
+    ...byChain(forwarded).map(({ refusal }) => {
+      const program = forwardingProgram(host, table, crossings);
+      return obstacle(
+        refusal,
+        'traffic of tunnels',
+        forwardTunnels(host, refusal, program, openings),
+        program,
+      );
+    }),
+    ...byChain(captured).map(({ refusal }) =>
       obstacle(
         refusal,
         'captured connections',
-        admitCaptured(refusal, present.length > 0 ? [...new Set(all.map(({ network }) => network))] : []),
-      ),
-    ),
-    ...byChain(forwarded).map(({ refusal, all }) =>
-      obstacle(
-        refusal,
-        'traffic of tunnels',
-        forwardTunnels(refusal, [...new Set(all.map(({ side }) => side))]),
+        admitCaptured(refusal, name, applies),
+        applies ? undefined : programOf(table),
       ),
     ),
     ...byChain(routes.flatMap((route) => refusesArrivals(host, route))).map(({ refusal, all }) => {
@@ -176,10 +204,38 @@ function obstaclesOfTable(host: Host, present: readonly CarriedRoute[]): readonl
         : obstacle(refusal, 'replies to carried traffic', steps);
     }),
   ];
+  return { obstacles, directions: forwarded.map(({ crossing }) => crossing.direction) };
 }
 
-/** Table by table, so that one firewall does not hide the next. */
-export const obstacles = (host: Host, routes: readonly CarriedRoute[]): readonly FirewallObstacle[] =>
-  host.tables
+/** `stopsClients`: no client's TCP gets out, or none gets in. On a hub without a LAN, none gets through. */
+export function findObstacles(host: Host, gateway: Gateway) {
+  const { crossings, applies } = gateway;
+  // Table by table, so that one firewall does not hide the next.
+  const found = host.tables
     .filter(({ chains }) => chains.some(({ base }) => base?.type === 'filter'))
-    .flatMap((table) => obstaclesOfTable({ ...host, tables: [table] }, routes));
+    .map((table) => obstaclesOfTable(host, table, gateway));
+  // One command of a program covers all its tables and chains.
+  const obstacles = [
+    ...groupBy(
+      found.flatMap((one) => one.obstacles),
+      (one) => (one.program ? `${one.program} ${one.refuses}` : one),
+    ).values(),
+  ].flatMap((same) => same.slice(0, 1));
+
+  const going = (wanted: Crossing['direction']) => crossings.filter(({ direction }) => direction === wanted);
+  const isClosed = (direction: Crossing['direction']): boolean =>
+    applies &&
+    found.some(({ directions }) => directions.includes(direction)) &&
+    refusalOf(going(direction), (one) => walkForward(host, one, applies, 'all')) !== undefined;
+  const isRefused = (follow: typeof walkInput, extent: Extent): boolean =>
+    refusalOf(going('outward'), (one) => follow(host, one, applies, extent)) !== undefined;
+  // An input rule for the host's own SSH also lets carried SSH pass. That does not count if the other protocols are blocked, too.
+  const extent = !applies && isRefused(walkForward, 'one') ? 'one' : 'all';
+  const stopsClients =
+    obstacles.length > 0 &&
+    (isRefused(walkInput, extent) ||
+      isClosed('outward') ||
+      isClosed('inward') ||
+      (going('transit').length === crossings.length && isClosed('transit')));
+  return { obstacles, stopsClients };
+}

@@ -8,6 +8,7 @@ import { walk } from '../../kernel/rule-walk/walk.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { walkHandshake } from './handshake.ts';
 import { chainFacts, isFirewalld, ruleName } from './names.ts';
+import { admitPeers } from './remedies.ts';
 import {
   type CarriedRoute,
   endOf,
@@ -24,10 +25,10 @@ const INWARD = ['ingress', 'prerouting', 'input'] as const;
 function createList() {
   const found = new Map<string, PortRule>();
   return {
-    add(place: Place, { protocol, port }: Port): void {
+    add(place: Place, { protocol, port }: Port, command?: string): void {
       const rule = ruleName(place);
       const ports = new Set(found.get(rule)?.ports).add(`${protocol.toUpperCase()} ${port}`);
-      found.set(rule, { ...chainFacts(place), rule, ports: [...ports] });
+      found.set(rule, { ...chainFacts(place), rule, ports: [...ports], ...(command && { command }) });
     },
     all: () => [...found.values()],
   };
@@ -48,7 +49,8 @@ export function closedInputs(
         walk(host, INWARD, newPacket({ kind, source, destination: endOf(bits, port.port), arrival })),
       );
       const refusal = walks[0]?.refusals.at(-1);
-      if (refusal && walks.every(({ packet }) => packet === undefined)) closed.add(refusal, port);
+      if (refusal && walks.every(({ packet }) => packet === undefined))
+        closed.add(refusal, port, admitPeers(host, refusal, arrival, ports));
     }
   return closed.all();
 }

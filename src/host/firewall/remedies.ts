@@ -1,27 +1,36 @@
-/** The commands that let carried traffic pass a firewall. None of them opens a port of the host itself. Pure. */
-import { asRoot, on, type Step } from '../../../events/remedy.ts';
-import { cidrText } from '../../kernel/rt/cidr.ts';
-import { addressBits, type Bits, equals, hexOf, lowest } from '../../kernel/rule-walk/bits.ts';
+/** The commands that let carried traffic pass a firewall, in the terms of the program that manages it. Pure. */
+import { asOperator, asRoot, type Step } from '../../../events/remedy.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
+import type { FirewallProgram } from '../../health/facts.ts';
 import type { Host, Place } from '../../kernel/rule-walk/host.ts';
 import { MARK } from '../../rules/state.ts';
-import { iptablesOf, isFirewalld, tableName } from './names.ts';
+import type { Interface } from './crossings.ts';
+import { connectZones, permanently, zoneOf } from './firewalld.ts';
+import { iptablesOf, programOf, tableName } from './names.ts';
+import type { Openings } from './openings.ts';
+import type { Port } from './traffic.ts';
 
 /** A match in the words of both programs. */
 type Match = readonly [nft: string, iptables: string];
 
 const [OWN, MASK] = [MARK.own, MARK.kindMask].map((mark) => `0x${mark.toString(16)}`);
 const ACCEPT = 'If a service uses this host, accept that traffic.';
-const andKeep = (command: string): readonly Step[] => [
-  asRoot(ACCEPT, command),
-  asRoot("Add the same rule to the firewall's saved configuration."),
-];
+const ESTABLISHED: Match = ['ct state established,related', '-m conntrack --ctstate ESTABLISHED,RELATED'];
+const LOOPBACK: Match = ['iifname lo', '-i lo'];
+const DOCKER_SCRIPT = '/etc/docker/arctic-rules.sh';
+const DOCKER_DROP_INS = '/etc/systemd/system/docker.service.d';
 
 /** Accepts just before the refusing rule, so that all earlier rules still hold. `first` runs before that. */
 function accepting(
   { table, chain, position }: Place,
   matches: readonly Match[],
   first?: Match,
+  text = ACCEPT,
 ): readonly Step[] {
+  const andKeep = (command: string): readonly Step[] => [
+    asRoot(text, command),
+    asRoot("Add the same rule to the firewall's saved configuration."),
+  ];
   const program = iptablesOf(table);
   if (program !== undefined) {
     const where = position === null ? `-A ${chain}` : `-I ${chain} ${position}`;
@@ -31,108 +40,98 @@ function accepting(
   const name = `rule ${tableName(table)} ${chain}`;
   const where = position === null ? `add ${name}` : `insert ${name} index ${position - 1}`;
   const rules = matches.map(([match]) => `${where} ${match} accept`);
-  return andKeep(`nft "${[...(first ? [first[0]] : []), ...rules].join('; ')}"`);
+  return andKeep(`nft ${shellWord([...(first ? [first[0]] : []), ...rules].join('; '))}`);
 }
 
-/** The fewest networks that cover this one except the holes. */
-function without(network: Bits, holes: readonly Bits[]): readonly Bits[] {
-  const overlapping = holes.filter((hole) => equals(network, hole));
-  if (overlapping.length === 0) return [network];
-  if (overlapping.some((hole) => equals(network, hole) === true)) return [];
-  return ['0', '1'].flatMap((bit) => without(network.replace('*', bit), overlapping));
-}
-
-/** A network without this host's addresses. It leaves out each narrower network of the host, where a new lease may come from. */
-export function beyondHost({ addresses }: Host, network: Bits): readonly Bits[] {
-  return without(
-    network,
-    addresses.map(({ cidr, bits }) =>
-      equals(network, addressBits(cidr)) === true ? bits : addressBits(cidr),
-    ),
-  );
-}
-
-/** firewalld matches no marks, so it accepts captured connections by their destination. */
-function richRules(networks: readonly Bits[]): readonly Step[] {
-  if (networks.length === 0)
-    return [
-      on(
-        "the service's entry",
-        asRoot(
-          'If a service will use this host, add its routes. Then run the checks again to get the firewalld rules.',
-          'arctic doctor',
+/** ufw and firewalld have no command for a mark, and need no input rule once the forward rules apply. */
+export function admitCaptured(refusal: Place, peer: string, applies: boolean): readonly Step[] {
+  if (applies) return accepting(refusal, [LOOPBACK, ESTABLISHED]);
+  return programOf(refusal.table) === undefined
+    ? accepting(refusal, [[`meta mark and ${MASK} == ${OWN}`, `-m mark --mark ${OWN}/${MASK}`]])
+    : [
+        asOperator(
+          'Let the forward rules decide on carried TCP. It then needs no input rule.',
+          `arctic peers update ${shellWord(peer)} --forward-rules apply`,
         ),
-      ),
-    ];
-  const loops = (['ipv4', 'ipv6'] as const).flatMap((family) => {
-    const cidrs = networks
-      .filter(({ length }) => length === (family === 'ipv4' ? 32 : 128))
-      .map((bits) => cidrText(family, hexOf(lowest(bits)), bits.replaceAll('*', '').length));
-    const rule = `rule family=${family} destination address=$net protocol value=tcp accept`;
-    return cidrs.length === 0
-      ? []
-      : [
-          `for net in ${cidrs.join(' ')}; do firewall-cmd --permanent --zone=ZONE --add-rich-rule="${rule}"; done`,
-        ];
-  });
+      ];
+}
+
+/** Docker keeps DOCKER-USER across its restarts, but not across a boot. Before version 28.2 it ends that chain with a RETURN. */
+function dockerSteps(matches: readonly Match[], text: string): readonly Step[] {
+  const lines = [
+    'allow() { for t in iptables ip6tables; do $t -w -D DOCKER-USER -j RETURN',
+    '$t -w -C DOCKER-USER "$@" -j ACCEPT || $t -w -A DOCKER-USER "$@" -j ACCEPT; done 2>/dev/null || :; }',
+    ...matches.map(([, match]) => `allow ${match}`),
+  ];
   return [
+    asRoot(text, `printf '%s\\n' ${lines.map(shellWord).join(' ')} >${DOCKER_SCRIPT}; sh ${DOCKER_SCRIPT}`),
     asRoot(
-      `${ACCEPT} The networks exclude this host's own addresses. Replace ZONE with the zone of the clients.`,
-      `${loops.join('; ')}; firewall-cmd --reload`,
+      'Run that script whenever Docker starts.',
+      `mkdir -p ${DOCKER_DROP_INS}; printf '[Service]\\nExecStartPost=-/bin/sh ${DOCKER_SCRIPT}\\n' >${DOCKER_DROP_INS}/arctic.conf; systemctl daemon-reload`,
     ),
   ];
 }
 
-export const admitCaptured = (refusal: Place, networks: readonly Bits[]): readonly Step[] =>
-  isFirewalld(refusal.table)
-    ? richRules(networks)
-    : accepting(refusal, [[`meta mark and ${MASK} == ${OWN}`, `-m mark --mark ${OWN}/${MASK}`]]);
-
-/** The tunnels get a zone without services: in another zone they would reach that zone's ports of the host. */
-function tunnelZone(sides: readonly ('entry' | 'exit')[]): readonly Step[] {
-  const policies = sides.flatMap((side) => {
-    const [from, to] = side === 'entry' ? ['ZONE', 'arctic'] : ['arctic', 'ZONE'];
-    const policy = `--policy=arctic-${side}`;
-    return [
-      `--new-policy=arctic-${side}`,
-      `${policy} --add-ingress-zone=${from}`,
-      `${policy} --add-egress-zone=${to}`,
-      `${policy} --set-target=ACCEPT`,
+/** Connects the interfaces with the tunnels, and the tunnels with each other. No command names a remote network. */
+export function forwardTunnels(
+  host: Host,
+  refusal: Place,
+  program: FirewallProgram | undefined,
+  { open, undecided }: Openings,
+): readonly Step[] {
+  const placeholder = program === 'firewalld' ? 'ZONE with the zone of' : 'LAN with';
+  const text =
+    undecided.length === 0
+      ? ACCEPT
+      : `${ACCEPT} Replace ${placeholder} an interface that may reach other sites: ${undecided.join(' or ')}.`;
+  if (program === 'firewalld') return [asRoot(text, connectZones(host, refusal.table, open))];
+  const outward = open.flatMap(({ link, cidrs }) => (cidrs.length > 0 ? link.name : []));
+  const inward = open.map(({ link }) => link.name);
+  if (program === 'ufw') {
+    const ways = [
+      ...outward.map((name) => `in on ${shellWord(name)} out on arctun+`),
+      ...[...inward, 'arctun+'].map((name) => `in on arctun+ out on ${shellWord(name)}`),
     ];
-  });
-  const commands = ['--new-zone=arctic', '--zone=arctic --change-interface=arctun+', ...policies].map(
-    (one) => `firewall-cmd --permanent ${one}`,
-  );
-  const zones = sides.map((side) => (side === 'entry' ? 'clients' : 'servers')).join(', then of the ');
-  return [
-    asRoot(
-      `${ACCEPT} Replace ZONE with the zone of the ${zones}.`,
-      `${commands.join('; ')}; firewall-cmd --reload`,
+    return [asRoot(text, ways.map((way) => `ufw route allow ${way}`).join('; '))];
+  }
+  const matches: readonly Match[] = [
+    ...outward.map(
+      (name): Match => [`iifname "${name}" oifname arctun*`, `-i ${shellWord(name)} -o arctun+`],
     ),
+    // A port that destination NAT publishes counts as a port of the host.
+    ...inward.map(
+      (name): Match => [
+        `iifname arctun* oifname "${name}" ct status and dnat == 0`,
+        `-i arctun+ -o ${shellWord(name)} -m conntrack ! --ctstate DNAT`,
+      ],
+    ),
+    ['iifname arctun* oifname arctun*', '-i arctun+ -o arctun+'],
+    [`iifname arctun* ${ESTABLISHED[0]}`, `-i arctun+ ${ESTABLISHED[1]}`],
+    [`oifname arctun* ${ESTABLISHED[0]}`, `-o arctun+ ${ESTABLISHED[1]}`],
   ];
+  return program === 'Docker' ? dockerSteps(matches, text) : accepting(refusal, matches, undefined, text);
 }
 
-/** Not for destination NAT: a published port of a container counts as the host's. */
-export const forwardTunnels = (refusal: Place, sides: readonly ('entry' | 'exit')[]): readonly Step[] =>
-  isFirewalld(refusal.table)
-    ? tunnelZone(sides)
-    : accepting(refusal, [
-        ['iifname arctun* ct status and dnat == 0', '-i arctun+ -m conntrack ! --ctstate DNAT'],
-        ['oifname arctun*', '-o arctun+'],
-      ]);
+/** The command that opens the agent's ports to the peers. Undefined unless ufw or firewalld manages the table. */
+export function admitPeers(host: Host, { table }: Place, arrival: Interface, ports: readonly Port[]) {
+  const names = ports.map(({ port, protocol }) => `${port}/${protocol}`);
+  const program = programOf(table);
+  if (program === 'ufw') return names.map((name) => `ufw allow ${name}`).join('; ');
+  const options = names.map((name) => `--add-port=${name}`).join(' ');
+  return program && permanently([`--zone=${zoneOf(host, table, arrival)} ${options}`]);
+}
 
 /** Prerouting rules may run before conntrack. So a packet for this host passes there, and is dropped later unless it is a reply. */
 export function admitArrivals(refusal: Place, toHost: boolean): readonly Step[] {
-  const loopback: Match = ['iifname lo', '-i lo'];
   if (!toHost)
     return accepting(refusal, [
       ['iifname arctun* fib daddr type != local', '-i arctun+ -m addrtype ! --dst-type LOCAL'],
-      loopback,
+      LOOPBACK,
     ]);
   const chain = `${tableName(refusal.table)} tunnel_replies`;
   return accepting(
     refusal,
-    [['iifname arctun*', '-i arctun+'], loopback],
+    [['iifname arctun*', '-i arctun+'], LOOPBACK],
     [
       `add chain ${chain} { type filter hook input priority 0; }; add rule ${chain} iifname arctun* ct state new,invalid,untracked drop`,
       '-I INPUT -i arctun+ -m conntrack ! --ctstate ESTABLISHED,RELATED -j DROP',

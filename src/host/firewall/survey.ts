@@ -1,11 +1,15 @@
 /** Gathers everything that doctor and setup say about the host's firewall. */
-import type { BypassedRule, KernelFacts, OwnPortFacts } from '../../health/facts.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
+import type { Facts, KernelFacts } from '../../health/facts.ts';
 import { networkOf } from '../../kernel/rt/cidr.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { TABLE } from '../../rules/capture/table.ts';
 import { routeOfKey } from '../../rules/shared/select.ts';
-import { bypassedRules } from './forward-rules.ts';
-import { obstacles } from './obstacles.ts';
+import { crossingsOf, type Lan } from './crossings.ts';
+import { offloadingRules, skippedRules } from './forward-rules.ts';
+import { readLans } from './lans.ts';
+import { findObstacles } from './obstacles.ts';
+import { openingsOf } from './openings.ts';
 import { closedInputs, ownPorts } from './ports.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
 import type { CarriedRoute, Port } from './traffic.ts';
@@ -21,19 +25,42 @@ export interface SurveyOptions {
   /** IP addresses. */
   readonly peers?: readonly string[];
   readonly listening?: readonly Port[];
-  /** The routes that are not in this host's kernel. Asked for only on a host with rules. */
-  readonly otherRoutes?: () => Promise<
-    readonly (CarriedRoute & { readonly entryAddress?: string | undefined })[]
-  >;
+  /** The LAN interfaces that the operator has chosen for the remedies. */
+  readonly chosenLans?: readonly string[] | undefined;
+  /** Asked for only on a host with rules. Without it, only the agent's ports are checked. */
+  readonly configuration?: () => Promise<Configuration>;
 }
 
-export interface Survey {
+/** The facts about this peer that are not in its kernel. */
+export interface Configuration {
+  readonly name?: string | undefined;
+  readonly appliesForwardRules?: boolean;
+  /** Only for the gateway of a site. */
+  readonly siteNetworks?: readonly string[] | undefined;
+  readonly routes: readonly (CarriedRoute & { readonly entryAddress?: string | undefined })[];
+}
+
+export interface Survey
+  extends Required<Pick<Facts, 'bypassedRules' | 'offloadingRules' | 'missedTranslations' | 'ownPorts'>> {
   readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles'>;
-  readonly bypassedRules: readonly BypassedRule[];
-  readonly missedTranslations: readonly BypassedRule[];
-  readonly ownPorts: OwnPortFacts;
+  /** The obstacles leave no way for a client's TCP. */
+  readonly stopsClients: boolean;
+  /** The remedies have a placeholder for these interfaces. */
+  readonly undecidedLans: readonly string[];
   /** Parts that were not checked. */
   readonly gaps: readonly string[];
+}
+
+/** Stands for the other sites on a host without routes. */
+const FAR_NETWORK = '198.18.0.0/15';
+
+/** A host without a LAN will be a hub if it has a site, and otherwise an exit. */
+function futureRoutes(lans: readonly Lan[], isGateway: boolean): Configuration['routes'] {
+  const near = lans.length > 0 ? lans.map(({ cidr }) => cidr) : [isGateway ? FAR_NETWORK : '0.0.0.0/0'];
+  return [
+    { side: 'entry', source_cidr: null, dest_cidr: FAR_NETWORK },
+    ...near.map((dest_cidr) => ({ side: 'exit' as const, source_cidr: null, dest_cidr })),
+  ];
 }
 
 export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps): Promise<Survey> {
@@ -58,18 +85,19 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
     return split || way?.type === 'local' ? undefined : links.find(({ index }) => index === way?.oif);
   }
 
-  async function allRoutes(): ReturnType<NonNullable<SurveyOptions['otherRoutes']>> {
+  async function capturedRoutes(): Promise<Configuration['routes']> {
     const { table } = await nft.readTable(TABLE.family, TABLE.name);
-    const captured = (table?.sets ?? []).flatMap(({ name, elements }) =>
-      elements.slice(0, MOST_ROUTES + 1).flatMap(({ key }) => routeOfKey(name, key) ?? []),
-    );
-    return [
-      ...captured.map((route) => ({ ...route, side: 'entry' as const })),
-      ...((await options.otherRoutes?.()) ?? []),
-    ];
+    return (table?.sets ?? [])
+      .flatMap(({ name, elements }) =>
+        elements.slice(0, MOST_ROUTES + 1).flatMap(({ key }) => routeOfKey(name, key) ?? []),
+      )
+      .map((route) => ({ ...route, side: 'entry' }));
   }
 
-  const all = tables.length === 0 ? [] : await allRoutes();
+  const configuration = tables.length === 0 ? undefined : await options.configuration?.();
+  const { name = 'PEER', appliesForwardRules: applies = false, siteNetworks } = configuration ?? {};
+  const all = configuration ? [...(await capturedRoutes()), ...configuration.routes] : [];
+  const isOfSite = (cidr: string | null) => cidr !== null && siteNetworks?.some((own) => isWithin(cidr, own));
   const routes = await Promise.all(
     all.slice(0, MOST_ROUTES).map(async (route) => ({
       ...route,
@@ -77,13 +105,26 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
         route.side === 'entry'
           ? await interfaceTo(route.source_cidr)
           : ((await interfaceTo(route.entryAddress)) ?? parent),
-      departure: await interfaceTo(route.dest_cidr),
+      // The default route must not make the uplink count as a LAN.
+      departure: isOfSite(route.dest_cidr) ? undefined : await interfaceTo(route.dest_cidr),
     })),
   );
   const ways = options.peers?.length
     ? await Promise.all(options.peers.map(async (from) => ({ from, arrival: await interfaceTo(from) })))
     : [{ from: '0.0.0.0/0', arrival: parent }];
   const peers = ways.flatMap(({ from, arrival }) => (arrival ? [{ from, arrival }] : []));
+  const toPeers = peers.map(({ arrival }) => arrival);
+  const lans = configuration ? await readLans(rt, siteNetworks, toPeers) : [];
+  // Without a site, a route takes the clients of every interface.
+  const everywhere = links
+    .filter(
+      ({ name, index }) =>
+        !/^(lo$|arctun)/.test(name) && addresses.some(({ linkIndex }) => linkIndex === index),
+    )
+    .flatMap((link) => ['0.0.0.0/0', '::/0'].map((cidr) => ({ link, cidr })));
+  const expected =
+    routes.length > 0 || !configuration ? routes : futureRoutes(lans, siteNetworks !== undefined);
+  const crossings = crossingsOf(expected, lans, parent);
   const { api, carrier, tunnel } = options.ports;
   const ports: readonly Port[] = [
     { protocol: 'tcp', port: api },
@@ -95,14 +136,30 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
   const servers = (options.listening ?? []).filter(({ port }) => port !== (carrier ^ 1));
   // The tunnel has a socket on its port for each path.
   const listening = [...new Map(servers.map((one) => [`${one.protocol} ${one.port}`, one])).values()];
-  return firewall((host) => ({
-    kernel: {
-      closedInputs: closedInputs(host, ports, peers),
-      obstacles: obstacles(host, routes),
-    },
-    bypassedRules: bypassedRules(host, routes),
-    missedTranslations: missedTranslations(host, routes),
-    ownPorts: ownPorts(host, routes, listening),
-    gaps: all.length > MOST_ROUTES ? [`firewall: only the first ${MOST_ROUTES} routes were checked`] : [],
-  }));
+  return firewall((host) => {
+    const openings = openingsOf(host, lans, crossings, options.chosenLans);
+    const { obstacles, stopsClients } = findObstacles(host, {
+      name,
+      applies,
+      routes: expected,
+      crossings,
+      openings,
+    });
+    const skipping = [
+      ...crossingsOf(routes, siteNetworks ? lans : everywhere, parent).filter(
+        ({ route }) => route.side === 'entry',
+      ),
+      ...crossingsOf(routes, lans, parent).filter(({ route }) => route.side === 'exit'),
+    ];
+    return {
+      kernel: { closedInputs: closedInputs(host, ports, peers), obstacles },
+      stopsClients,
+      undecidedLans: openings.undecided,
+      bypassedRules: applies ? [] : skippedRules(host, skipping),
+      offloadingRules: offloadingRules(host),
+      missedTranslations: missedTranslations(host, routes),
+      ownPorts: ownPorts(host, routes, listening),
+      gaps: all.length > MOST_ROUTES ? [`firewall: only the first ${MOST_ROUTES} routes were checked`] : [],
+    };
+  });
 }

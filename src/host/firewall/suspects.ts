@@ -11,14 +11,18 @@ import { walk } from '../../kernel/rule-walk/walk.ts';
 import { isOwnRule } from '../../reconcilers/ownership.ts';
 import { BEHIND_FILTERS, PRIORITY } from '../../rules/hooks.ts';
 import { MARK } from '../../rules/state.ts';
-import { ruleName } from './names.ts';
+import { namesTunnels, ruleName } from './names.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
-import { endOf, TUNNEL, walkFromTunnel } from './traffic.ts';
+import { endOf, sampleOf, TUNNEL, walkFromTunnel } from './traffic.ts';
 
 interface Counted {
   readonly outcome: Outcome;
   readonly side: Side;
   readonly isFromClient: boolean;
+  /** The host has `--forward-rules apply`. */
+  readonly applies?: boolean;
+  /** The client is at another site, as at a hub. */
+  readonly isFromTunnel?: boolean;
 }
 
 const setsMark = ({ name, data }: NftExpression): boolean =>
@@ -60,6 +64,16 @@ function follow(host: Host, packet: Packet, isToFarSite: boolean, isToHost: bool
   ]);
 }
 
+/** A firewall that refuses strangers too, and has no rule for the tunnels, does not know Arctic yet. */
+function isMeant(host: Host, packet: Packet, { table }: Refusal): boolean {
+  const end = endOf(sampleOf('*'.repeat(packet.source.address.length)));
+  const other = { ...TUNNEL, name: 'other' };
+  const stranger = { ...packet, source: end, destination: end, arrival: other, departure: other };
+  return (
+    namesTunnels(table) || walk({ ...host, tables: [table] }, ['forward'], stranger).packet !== undefined
+  );
+}
+
 export function createSuspects(deps: FirewallDeps) {
   const { rt } = deps.kernel;
   const firewall = createFirewallReader({ elements: false }, deps);
@@ -71,7 +85,8 @@ export function createSuspects(deps: FirewallDeps) {
     return first && `${ruleText(first)}, which comes before the agent's routing rules`;
   }
 
-  async function refusal({ side, isFromClient }: Counted, sample: SampleFlow): Promise<Suspect | undefined> {
+  async function refusal(counted: Counted, sample: SampleFlow): Promise<Suspect | undefined> {
+    const { side, isFromClient, applies, isFromTunnel } = counted;
     const isToFarSite = (side === 'entry') === isFromClient;
     const [back, onward] = [await rt.routeTo(sample.source), await rt.routeTo(sample.destination)];
     if (!isToFarSite && onward === undefined)
@@ -89,7 +104,26 @@ export function createSuspects(deps: FirewallDeps) {
         wayBack: isToFarSite ? 'arrival' : 'marked',
         tracking: 'tracked',
       });
-      const { refusals } = follow(host, packet, isToFarSite, onward?.type === 'local');
+      const isForwarded = applies && isFromClient && back?.type !== 'local' && onward?.type !== 'local';
+      if (isForwarded) {
+        const first = {
+          ...packet,
+          ...((isFromTunnel || !isToFarSite) && { arrival: TUNNEL }),
+          ...(isToFarSite && { departure: TUNNEL }),
+        };
+        const { packet: passed, refusals } = walk(host, ['forward'], first);
+        const last = passed ? undefined : refusals.at(-1);
+        if (last)
+          return {
+            text: ruleName(last),
+            isCertain: isExact,
+            ...(isMeant(host, first, last) && { isIntended: true }),
+          };
+      }
+      // The SYN that the forward rules have accepted reaches the input chain over loopback.
+      const isLooped = isForwarded && isToFarSite && packet.kind === 'syn';
+      const arrival = isLooped ? host.links.find(({ name }) => name === 'lo') : packet.arrival;
+      const { refusals } = follow(host, { ...packet, arrival }, isToFarSite, onward?.type === 'local');
       const found = refusals.find(isSure) ?? refusals[0];
       return found && { text: ruleName(found), isCertain: isExact && isSure(found) };
     });

@@ -57,13 +57,15 @@ const within = (ranges: readonly (readonly Bits[])[], first: Bits, last: Bits): 
   ranges.some(([low = '', high = '']) => low <= first && last <= high) ||
   (ranges.some(([low = '', high = '']) => low <= last && first <= high) && 'split');
 
-/** The destinations and ports of the TCP that a route takes, as patterns. */
-export function tcpOf(route: CarriedRoute): {
+/** The destinations and ports of the TCP that a route takes within `to`, as patterns. */
+export function tcpOf(
+  route: CarriedRoute,
+  to = networksOf(route).to,
+): {
   readonly addresses: readonly Bits[];
   readonly ports: readonly Bits[];
 } {
   if ((route.protocol ?? 'tcp') !== 'tcp') return { addresses: [], ports: [] };
-  const { to } = networksOf(route);
   const excepted = (route.except_cidrs ?? [])
     .map(addressBits)
     .filter(({ length }) => length === to.length)

@@ -6,9 +6,10 @@ import type { Host, Place } from '../../kernel/rule-walk/host.ts';
 import { isLocal } from '../../kernel/rule-walk/loads.ts';
 import { newPacket } from '../../kernel/rule-walk/packet.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
-import { groupByRule } from './bypassed.ts';
+import { chainFacts, ruleName } from './names.ts';
 import {
   type CarriedRoute,
+  describe,
   endOf,
   networksOf,
   ownAddresses,
@@ -45,6 +46,26 @@ function missedAt(host: Host, route: CarriedRoute, address: Bits): Place | undef
   const own = endOf(ownAddresses(host, address)[0]?.bits ?? source.address);
   const dial = walk(host, ['output'], { ...syn, source: own, departure: route.departure ?? 'any' });
   return dial.packet?.translated === false ? place : undefined;
+}
+
+/** Lists each rule once, with the routes that bypass it. */
+function groupByRule(
+  routes: readonly CarriedRoute[],
+  rulesOf: (route: CarriedRoute) => readonly Place[],
+): readonly BypassedRule[] {
+  const found = new Map<string, BypassedRule & { readonly routes: string[] }>();
+  for (const route of routes)
+    for (const place of rulesOf(route)) {
+      const name = ruleName(place);
+      const rule = found.get(name) ?? {
+        ...chainFacts(place),
+        position: place.position,
+        routes: [] as string[],
+      };
+      found.set(name, rule);
+      rule.routes.push(describe(route));
+    }
+  return [...found.values()];
 }
 
 /** Pure. Ports of the host itself are the affair of ports.ts. */

@@ -9,7 +9,8 @@ export const survey = (kernel: Kernel, options: Partial<SurveyOptions> = {}) =>
     { kernel, clock: systemClock },
   );
 
-export const obstaclesOf = async (kernel: Kernel) => (await survey(kernel)).kernel.obstacles;
+export const obstaclesOf = async (kernel: Kernel) =>
+  (await survey(kernel, { configuration: async () => ({ routes: [] }) })).kernel.obstacles;
 
 /** The command of a remedy's first step. */
 export const commandOf = (finding: { readonly steps: readonly Step[] } | undefined): string =>

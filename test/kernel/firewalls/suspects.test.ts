@@ -29,3 +29,23 @@ t.test('a suspect is certain if it stops every such connection, as a SYN proxy d
   t.match(await suspectOf(25), { text: /rule 3 of the chain shield/, isCertain: false });
   t.equal(await suspectOf(80), null);
 });
+
+t.test('with apply, a forward rule is intended unless the firewall does not know the tunnels', async (t) => {
+  const { kernel, router } = await makeLab(t);
+  const explain = createSuspects({ kernel, clock: systemClock });
+  for (const [rules, expected] of [
+    ['iifname lan0 oifname != wan0 drop', true],
+    ['policy drop; iifname lan1 oifname "arctun*" accept', true],
+    ['policy drop; iifname lan0 oifname wan0 accept', false],
+  ] as const) {
+    await router.exec(
+      'nft',
+      `flush ruleset; table inet own { chain on { type filter hook forward priority 0; ${rules}; }; }`,
+    );
+    const found = await explain(
+      { outcome: 'dropped', side: 'entry', isFromClient: true, applies: true },
+      { protocol: 'tcp', source: '10.1.0.2', destination: '172.16.1.7', port: 22 },
+    );
+    t.strictSame([found?.isCertain, found?.isIntended === true], [true, expected], rules);
+  }
+});

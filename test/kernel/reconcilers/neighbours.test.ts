@@ -309,7 +309,7 @@ t.test("what the host's own firewall refuses is found, and the rule that is name
       add rule inet filter input tcp dport { 22, 61000 } accept
       add rule inet filter input limit rate 3/minute log
       ${last}`);
-    const [input, forward, ...more] = await found();
+    const [forward, input, ...more] = await found();
     t.match(
       [input?.refuses, forward?.refuses, more],
       ['captured connections', 'traffic of tunnels', exactly([])],

@@ -318,3 +318,18 @@ t.test('a step of the wall clock moves a run as a whole', async (t) => {
   now -= 600_000;
   t.match(runs.deviations(), [{ since: now - 3_000, last: now }]);
 });
+
+t.test("the drops of an intended forward rule are no deviation with 'apply'", async (t) => {
+  const { kernel, desired, seconds } = watch();
+  desired.firewall = { ...firewall, applies_forward_rules: true };
+  kernel.suspect = { text: 'a rule', isCertain: true, isIntended: true };
+  await seconds(5);
+  const drop = () => {
+    kernel.note = { packets: (kernel.note?.packets ?? 0) + 5, idleMs: 0 };
+  };
+  t.strictSame(await seconds(6, drop), []);
+  kernel.suspect = { text: 'a rule', isCertain: true };
+  t.match(await seconds(6, drop), [/^dropped/]);
+  kernel.suspect = { text: 'a rule', isCertain: true, isIntended: true };
+  t.strictSame(await seconds(90, drop), []);
+});
