@@ -37,7 +37,9 @@ import {
 import { canSelfSign } from '../setup/certificate.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
 import { finish } from '../setup/ending.ts';
+import { checkFirewallFlags, openFirewall, withFirewall } from '../setup/firewall.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
+import { chooseForwardRules } from '../setup/forward-rules.ts';
 import { checkHost } from '../setup/host-check.ts';
 import { agreeOnHost } from '../setup/interview.ts';
 import { trustIssuers } from '../setup/license.ts';
@@ -191,6 +193,7 @@ async function setUpOrStartOver(work: Work, { asker, input, standing }: World, p
 
 export const setup: Run = async (outer, input) => {
   const world = await lookAround(outer, input);
+  checkFirewallFlags(world);
   const { terminal, output } = outer;
   const { asker, settings } = world;
   const note = (text: string, indent = '') => terminal.note(fold(printable(text), output.width, indent));
@@ -201,10 +204,11 @@ export const setup: Run = async (outer, input) => {
   if (saved) note(`Resuming the setup of ${utcText(saved.startedAt)}. To start over, use --restart.`);
   if (asker) note('Esc returns to the previous question. Ctrl-C stops and saves your choices.');
   const startedAt = saved?.startedAt ?? new Date(world.now).toISOString();
+  const isNew = saved?.isNew ?? world.standing === undefined;
   const plan = await agreeOnHost(
     world,
     saved?.answers ?? {},
-    (answers) => writeState(statePath, { startedAt, answers }),
+    (answers) => writeState(statePath, { startedAt, answers, isNew }),
     note,
   );
 
@@ -212,6 +216,10 @@ export const setup: Run = async (outer, input) => {
   const work = workOf(outer, world, plan, did);
   const { context } = work;
   const { client, member } = await setUpOrStartOver(work, world, plan);
+  const forwarding = await chooseForwardRules(work, world, plan, client, {
+    isNew: isNew || (member !== undefined && world.standing?.others === 0),
+    member,
+  });
   // A later run must not restore a peer, trust root or setting that was since removed. Only the choices that are still due stay.
   const { site, onFailure, keepSource, transport } = plan;
   const due = {
@@ -230,6 +238,7 @@ export const setup: Run = async (outer, input) => {
   if (site && site.kind !== 'one-way')
     await interruptibly(context, () => connectSite(work, client, site, localLansOf(world, plan)));
   const { own, hub } = await readSites(client);
+  const opened = await openFirewall(work, world, plan, client);
 
   const peers = await peersOf(client);
   const [only, another] = peers;
@@ -268,14 +277,17 @@ export const setup: Run = async (outer, input) => {
         : await withWayBack(chooser, (asker) =>
             askService({ ...world, asker }, around, plan, world.asker !== undefined),
           );
-  const outcome =
+  const found =
     connected ?? (await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept })));
+  const outcome = await withFirewall(work, world, plan, client, found);
   forgetState(statePath);
 
   const commands = [
     ...equivalentCommands(plan, wanted, work),
     ...(site && own ? siteCommands(site, own) : []),
     ...replacements,
+    ...forwarding,
+    ...opened,
   ];
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
   const recap = (more: readonly string[]): string => {

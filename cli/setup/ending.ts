@@ -220,8 +220,14 @@ export async function finish(
         ? tryOutSite(work, world, client, site, service)
         : service && tryOut(work, world, client, service, plan))
     : undefined;
+  const placement = input.text('placement') ?? tried?.placement;
   const { works, headline, details } = verdictOf({
     ...outcome,
+    // A host with one interface may serve only itself, so a guess of 'beside' fails no script.
+    hasClients: site
+      ? placement !== 'self'
+      : service !== undefined &&
+        (placement === 'gateway' || (placement === 'beside' && Boolean(asker ?? input.text('placement')))),
     line: tried?.line,
     reverse: tried?.reversed,
     ...(service && tried?.reversed && { service: { ...service, hasReverse: true } }),

@@ -9,6 +9,8 @@ import type { Answers } from './answers.ts';
 export interface SetupState {
   readonly startedAt: string;
   readonly answers: Answers;
+  /** The host was not bootstrapped when that setup began. */
+  readonly isNew?: boolean;
 }
 
 const FORMAT = 1;
@@ -18,7 +20,11 @@ export function readState(path: string): SetupState | undefined {
   try {
     const found: unknown = JSON.parse(readFileSync(path, 'utf8'));
     if (!isRow(found) || found['format'] !== FORMAT || !isRow(found['answers'])) return undefined;
-    return { startedAt: String(found['started_at']), answers: found['answers'] };
+    return {
+      startedAt: String(found['started_at']),
+      answers: found['answers'],
+      ...(found['is_new'] === true && { isNew: true }),
+    };
   } catch (error) {
     if (error instanceof SyntaxError || errorCode(error) === 'ENOENT') return undefined;
     throw configurationFailure(`cannot read ${path}: ${systemReason(error)}. Run setup as root.`);
@@ -29,7 +35,12 @@ export function writeState(path: string, state: SetupState): void {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const text = JSON.stringify(
-      { format: FORMAT, started_at: state.startedAt, answers: state.answers },
+      {
+        format: FORMAT,
+        started_at: state.startedAt,
+        answers: state.answers,
+        is_new: state.isNew || undefined,
+      },
       null,
       2,
     );

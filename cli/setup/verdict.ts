@@ -66,6 +66,10 @@ export interface Outcome {
   /** Those that `concerning` keeps. */
   readonly findings: readonly Finding[];
   readonly obstacle?: Obstacle | undefined;
+  /** No client gets through this host's firewall. With `flag`, setup can open it. */
+  readonly firewall?: { readonly causes: readonly Obstacle[]; readonly flag: string | undefined } | undefined;
+  /** Other hosts are known to send their traffic through this one. */
+  readonly hasClients?: boolean;
   /** The name of the reverse service that setup has made. */
   readonly reverse?: string | undefined;
   readonly proof?: Proof | undefined;
@@ -163,6 +167,21 @@ function failureOf({
   };
 }
 
+/** The host's own programs meet no forward rule, so a host without clients does not fail. */
+function firewallFailure({ name, firewall, hasClients }: Outcome): Verdict | undefined {
+  if (firewall === undefined || !hasClients) return undefined;
+  return {
+    works: false,
+    headline: `Failed: the firewall of ${name} lets no client through.`,
+    details: [
+      ...firewall.causes.slice(0, MOST_CAUSES).flatMap(({ text, steps }) => [`Cause: ${text}`, fix(steps)]),
+      firewall.flag
+        ? `Then run 'arctic setup' again. With ${firewall.flag}, setup runs these commands for you.`
+        : "Then run 'arctic setup' again; it keeps the completed steps.",
+    ],
+  };
+}
+
 /** The traffic between the two sites that the service does not take. */
 function gapsOf({
   name,
@@ -229,7 +248,7 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
 }
 
 export function verdictOf(outcome: Outcome): Verdict {
-  const failure = failureOf(outcome);
+  const failure = failureOf(outcome) ?? firewallFailure(outcome);
   if (failure !== undefined) return failure;
   const { name, peers, service, findings, proof, line } = outcome;
   const count = findings.length;

@@ -262,6 +262,27 @@ export const SETUP_FLAGS = [
       'traffic.',
   },
   {
+    name: 'forward-rules',
+    type: 'text',
+    value: 'MODE',
+    choices: ['apply', 'skip'],
+    summary:
+      "With 'apply', this host's forward rules decide on carried TCP, as they do on UDP. A host that joins takes the hub's value. On a first host, the default is 'apply' in the wizard, and 'skip' with --unattended or --yes.",
+  },
+  {
+    name: 'open-firewall',
+    type: 'boolean',
+    summary:
+      "Allow Arctic's ports and traffic in ufw, firewalld or Docker. For ufw and firewalld, this also sets '--forward-rules apply'. To decline without being asked, use --no-open-firewall.",
+  },
+  {
+    name: 'open-firewall-for',
+    type: 'list',
+    value: 'INTERFACE,...',
+    summary:
+      'Like --open-firewall, but only for these LAN interfaces. Needed if the firewall keeps the LANs from each other.',
+  },
+  {
     name: 'line-test',
     type: 'boolean',
     summary:

@@ -138,6 +138,11 @@ export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Pro
 
   await gateways.sh('oslo', `${await invite()} --unattended`);
   await haveHeardOf('oslo');
+  t.strictSame(
+    JSON.parse(await gateways.sh('hq', 'arctic peers list --json')).map(({ forward_rules }) => forward_rules),
+    OFFICES.map(() => 'apply'),
+    "the wizard chooses apply, and each limited branch takes the hub's value",
+  );
   await allReach(OFFICES, 'a fourth office');
   isPrivate('a fourth office');
 }

@@ -9,7 +9,11 @@ import { sourceSeen } from '../scenes/source-echo.ts';
 import { createSites, within } from './site.ts';
 
 const page = (name) => readFileSync(join(ROOT, 'ops/docs', name), 'utf8');
-const FORWARD_RULES = page('firewalls.md').match(/^iptables -A FORWARD .*arctun.*/gm);
+/** From the manual of 1.10. They must keep working. */
+const FORWARD_RULES = [
+  'iptables -A FORWARD -i arctun+ -m conntrack ! --ctstate DNAT -j ACCEPT',
+  'iptables -A FORWARD -o arctun+ -j ACCEPT',
+];
 const [BIRD] = /^protocol device.*\n.*/m.exec(page('placement.md'));
 const SERVER = '172.18.0.2';
 

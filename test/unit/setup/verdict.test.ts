@@ -86,3 +86,15 @@ t.test('the last lines of setup', async (t) => {
   ];
   matchSnapshot(t, 'setup/verdicts', outcomes.map((one) => `${said(one).text}\n`).join('\n'));
 });
+
+t.test('a firewall that lets no client through fails only a host with clients', async (t) => {
+  const firewall = {
+    causes: [{ text: 'ufw drops it.', steps: [step('Open it.')] }],
+    flag: '--open-firewall',
+  };
+  t.equal(said({ firewall }).works, true);
+  t.match(said({ firewall, hasClients: true }), {
+    works: false,
+    text: /^Failed: the firewall of sydney lets no client through\.\nCause: ufw drops it\.\nFix: Open it\.\n.* With --open-firewall,/,
+  });
+});
