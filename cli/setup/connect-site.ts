@@ -12,11 +12,11 @@ import type { Plan, SitePlan, Work } from './answers.ts';
 import { untilTrue } from './background.ts';
 import { readSites, untilApplied } from './carry-out.ts';
 import { insideFault } from './checks.ts';
+import { lansOf } from './lans.ts';
 import { diagnose } from './outcome.ts';
 import { dialedAddresses, siteStep } from './placement.ts';
 import { prove } from './prove.ts';
 import { destinationsOf, type Surroundings } from './service-interview.ts';
-import { lansOf } from './summary.ts';
 import { causesIn, type Outcome } from './verdict.ts';
 import { refuseFlag, type World } from './world.ts';
 

@@ -2,7 +2,7 @@
 import { isWithin } from '../../events/net/route-choice.ts';
 import { UNDECLARED } from '../../projections/desired/declared-networks.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
-import { type Segment, segmentsOf, siteSegments } from '../../projections/desired/site-networks.ts';
+import { type Segment, segmentsOf, siteSegments } from '../../projections/desired/segments.ts';
 
 export interface Sites {
   /** This host's id and networks. */
@@ -24,7 +24,7 @@ const isIPv6 = (cidr: string): boolean => cidr.includes(':');
 
 const farSegments = ({ self, own, theirs }: Sites): readonly Segment[] =>
   segmentsOf(theirs, self)
-    .filter(({ isUplink, cidrs }) => !(isUplink && own.some(({ cidr }) => cidrs.includes(cidr))))
+    .filter(({ leadsThere, cidrs }) => !(leadsThere && own.some(({ cidr }) => cidrs.includes(cidr))))
     .map((one) => ({ ...one, cidrs: one.cidrs.filter((far) => !own.some(({ cidr }) => cidr === far)) }));
 
 const unrouted = ({ routed }: Sites, cidrs: readonly string[]): readonly string[] =>
@@ -38,7 +38,7 @@ export function offersOf(sites: Sites): readonly Offer[] {
   return [...new Set([...likely, ...segments])]
     .map((one) => ({
       cidrs: unrouted(sites, one.cidrs).filter((cidr) => hasIPv6 || !isIPv6(cidr)),
-      where: `on its ${one.interface}${one.isUplink && !likely.includes(one) ? ', the uplink' : ''}`,
+      where: `on its ${one.interface}${one.leadsThere && !likely.includes(one) ? ', the uplink' : ''}`,
       isLikely: likely.includes(one),
     }))
     .filter(({ cidrs }) => cidrs.length > 0);

@@ -1,4 +1,5 @@
 /** The questions about this host. Flags, saved answers and defaults make a plan, and its summary lets a person change each line. */
+
 import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import type { Answers, Issued, Joining, Plan, SitePlan } from './answers.ts';
@@ -6,6 +7,7 @@ import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';
 import { cidrFault, nameFault, networksIn } from './checks.ts';
 import { askCluster, findCluster, type Start } from './join-interview.ts';
+import { lansOf } from './lans.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
 import { changeAddress, changePorts, findPublicAddress, flaggedAddress } from './own-address.ts';
 import {
@@ -20,7 +22,6 @@ import { mayKeepSource, termsOf } from './site-rules.ts';
 import {
   fixedFacts,
   type Line,
-  lansOf,
   offersService,
   ownNetworks,
   planOf,

@@ -1,47 +1,104 @@
-/** The networks that setup proposes for the site of this host. Pure. */
-import ipaddr from 'ipaddr.js';
-import { prefixLength } from '../../events/net/cidr.ts';
-import { isPrivate, isTransit, siteSegments } from '../../projections/desired/site-networks.ts';
+/** The networks that setup proposes for the site of this host, and its reasons for leaving out the others. Pure. */
+import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { canonicalIp } from '../../events/net/uplinks.ts';
+import { type HostInterface, type Role, rolesOf } from '../../projections/desired/interface-roles.ts';
+import { hostCidr } from '../../projections/desired/local-networks.ts';
+import { isPrivate, isTransit } from '../../projections/desired/site-networks.ts';
+import type { Plan } from './answers.ts';
+import { networksFault, rivalOf, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';
 
-type Interface = World['interfaces'][number];
+export const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
 
-const MODEM = /^(ww|ppp|usb\d|lte|rmnet|modem)/;
-const VPN = /^(wg|tun|tap|tailscale|zt|nebula|ipsec|vti)/;
-/** In addition to those that `siteSegments` leaves out. */
-const GUESTS = /^(cali|cilium|kube-|weave|incusbr|mpqemubr|vboxnet|vmnet)/;
+export const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
+  interfaces.find(({ addresses }) => addresses.some((cidr) => hostOf(cidr) === host));
 
-const isIPv6 = (cidr: string): boolean => cidr.includes(':');
+type Choices = Pick<Plan, 'parent'> & Partial<Pick<Plan, 'uplinks' | 'joining'>>;
 
-/** Without link-local and single addresses. */
-export const networksOn = ({ addresses }: Interface): readonly string[] =>
-  addresses
-    .filter((cidr) => !/^(169\.254\.|fe[89ab])|^[\d.]+\/32$|\/128$/i.test(cidr))
-    .map(
-      (cidr) =>
-        `${(isIPv6(cidr) ? ipaddr.IPv6 : ipaddr.IPv4).networkAddressFromCIDR(cidr).toString()}/${prefixLength(cidr)}`,
-    );
+/** Without any default route, the interface of the plan leads to the peers. */
+export function rolesIn(world: World, { uplinks, joining, parent }: Choices): readonly HostInterface[] {
+  const { interfaces, input } = world;
+  const hasDefault = interfaces.some(({ defaultRoutes: routes }) => routes?.ipv4 ?? routes?.ipv6);
+  const toMember = interfaceWith(world, joining?.welcome?.seen)?.name ?? (hasDefault ? [] : parent);
+  const shared = canonicalIp(input.text('shared-address') ?? '');
+  return rolesOf(interfaces, {
+    declared: [...(uplinks?.uplinks ?? []), ...(uplinks?.standby_uplinks ?? [])].map((line) =>
+      line.replace(/@.*/, ''),
+    ),
+    toPeers: [toMember].flat(),
+    site: shared ? [hostCidr(shared)] : [],
+  });
+}
 
-/** @param uplinks the interfaces that lead out of the site, also without a default route */
-export function proposeLans(interfaces: readonly Interface[], uplinks: readonly string[]): readonly string[] {
-  const segments = siteSegments(
+const networksWith = (interfaces: readonly HostInterface[], ...roles: Role[]): readonly string[] => [
+  ...new Set(
     interfaces
-      .filter(({ name, isTunnel }) => !isTunnel && ![MODEM, VPN, GUESTS].some((kind) => kind.test(name)))
-      .map((one) => ({
-        interface: one.name,
-        cidrs: networksOn(one).filter((cidr) => !isTransit(cidr)),
-        isUplink: one.hasDefaultRoute === true || uplinks.includes(one.name),
-      })),
+      .flatMap(({ role, networks }) => (roles.includes(role) ? networks : []))
+      .filter((cidr) => !isTransit(cidr)),
+  ),
+];
+
+export const lansOf = (world: World, plan: Choices): readonly string[] =>
+  networksWith(rolesIn(world, plan), 'lan', 'shared');
+
+/** The LANs that the operator has left out of a new site. The other family of a connected LAN is more likely an oversight. */
+export function localLansOf(world: World, plan: Plan): readonly string[] {
+  const { site } = plan;
+  if (site?.kind !== 'hub' && site?.kind !== 'branch') return [];
+  const terms = site.kind === 'hub' ? {} : termsOf(world, plan.joining);
+  const unconnected = rolesIn(world, plan).filter(
+    ({ networks }) => !networks.some((cidr) => site.networks.some((one) => overlaps(one, cidr))),
   );
-  const [first] = segments;
-  if (first?.isUplink) {
-    // A one-armed gateway shares its first uplink with the site. With a public IPv4 address, that link is the provider's.
-    const isOutside = first.cidrs.some((cidr) => !isIPv6(cidr) && !isPrivate(cidr));
-    return isOutside ? [] : [...new Set(first.cidrs)];
-  }
-  // A modem that looks like Ethernet leases an address to the host, whereas a gateway has a static one on its LAN.
-  const unleased = segments.filter(
-    (one) => !interfaces.some(({ name, isLeased }) => isLeased && name === one.interface),
+  return networksWith(unconnected, 'lan', 'shared').filter((cidr) => !networksFault(terms, [cidr]));
+}
+
+/** Undefined if the role of every interface is clear. */
+export function doubtOf(world: World, plan: Plan) {
+  const interfaces = rolesIn(world, plan);
+  const named = (role: Role): string =>
+    interfaces
+      .flatMap((one) => (one.role === role ? `${networksWith([one], role).join(', ')} on ${one.name}` : []))
+      .join(' and ');
+  const [unclear, lans] = [named('unclear'), named('lan')];
+  if (unclear === '') return undefined;
+  return {
+    text: `This host has a way out through ${unclear}. Such a network may be the office's LAN, or a modem's network.${lans && ` The host also has ${lans}.`}`,
+    networks: networksWith(interfaces, 'lan', 'shared', 'unclear'),
+  };
+}
+
+const REASONS = {
+  lan: 'not among the networks of the site',
+  shared: 'not among the networks of the site',
+  uplink: 'an uplink',
+  unclear: 'may be an uplink',
+  guests: 'containers or virtual machines',
+  vpn: 'another VPN',
+  transit: 'a link between two routers',
+  leased: 'has a DHCP lease, like a modem',
+  public: 'a public interface',
+  taken: 'in use at another site',
+  routed: 'behind another router',
+} as const satisfies Record<Role | 'taken' | 'routed', string>;
+
+/** Every private network of this host that is not in `placed`. */
+export function leftOutOf(world: World, plan: Plan, placed: readonly string[]) {
+  const terms = termsOf(world, plan.joining);
+  const connected = rolesIn(world, plan).flatMap(({ name, role, networks }) =>
+    networks.map((cidr) => {
+      const isLan = role === 'lan' || role === 'shared';
+      const key = isTransit(cidr) ? 'transit' : isLan && rivalOf(terms, cidr) ? 'taken' : role;
+      return { cidr, name, reason: REASONS[key] };
+    }),
   );
-  return [...new Set((unleased.length > 0 ? unleased : segments).flatMap(({ cidrs }) => cidrs))];
+  const routed = world.interfaces.flatMap(({ name, routed = [] }) =>
+    routed.flatMap((cidr) =>
+      rivalOf(terms, cidr) || connected.some((one) => isWithin(cidr, one.cidr))
+        ? []
+        : { cidr, name, reason: REASONS.routed },
+    ),
+  );
+  return [...connected, ...routed].filter(
+    ({ cidr }) => isPrivate(cidr) && !placed.some((one) => isWithin(cidr, one)),
+  );
 }

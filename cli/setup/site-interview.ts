@@ -3,6 +3,7 @@ import { EXIT } from '../../events/errors.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { canonicalIp } from '../../events/net/uplinks.ts';
 import type { BranchReach } from '../../events/sites.ts';
+import { networksOn } from '../../projections/desired/interface-roles.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -10,7 +11,7 @@ import { printable } from '../output/terminal.ts';
 import type { Answers, Plan, SitePlan, Terms } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, networksIn } from './checks.ts';
-import { networksOn } from './lans.ts';
+import { doubtOf, lansOf } from './lans.ts';
 import {
   canonical,
   grantCommand,
@@ -21,7 +22,7 @@ import {
   sizeFault,
   termsOf,
 } from './site-rules.ts';
-import { BRANCH_REACH, briefly, lansOf } from './summary.ts';
+import { BRANCH_REACH, briefly } from './summary.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
 /** The first of the given flags that ask for a site. */
@@ -66,11 +67,15 @@ export async function askSiteNetworks(
   asker: Asker,
   terms: Terms,
   proposed: readonly string[],
+  doubt?: string,
 ): Promise<readonly string[]> {
   const answer = await asker.text({
     flag: 'networks',
     message: 'Networks of this site',
-    help: `${proposed.length === 0 ? 'Setup has no LAN to propose. If this host has none, give an unused private network. ' : ''}List the networks that the other sites may reach, with commas between them. Include those behind other routers. A LAN that you leave out, such as a guest network, stays local.`,
+    help: sentences(
+      doubt ?? (proposed.length === 0 && 'Setup has no LAN to propose.'),
+      'List the networks that the other sites may reach, with commas between them. Include those behind other routers. A LAN that you leave out, such as a guest network, stays local.',
+    ),
     fallback: proposed.join(',') || undefined,
     check: (text) => {
       const fault = networksFault(terms, networksIn(text));
@@ -78,6 +83,23 @@ export async function askSiteNetworks(
     },
   });
   return canonical(networksIn(answer));
+}
+
+/** The LANs of this host. If an interface may be a LAN or an uplink, the operator decides. */
+async function findLans(world: World, plan: Plan, terms: Terms): Promise<readonly string[]> {
+  const doubt = doubtOf(world, plan);
+  if (doubt === undefined) return lansOf(world, plan);
+  if (world.asker) return askSiteNetworks(world, world.asker, terms, [], doubt.text);
+  const allowed = doubt.networks.filter((cidr) => !networkFault(terms, cidr));
+  throw usageFailure(
+    sentences(
+      'cannot tell which networks belong to this site.',
+      doubt.text,
+      terms.sites && unchangedText(world),
+      "Name the site's networks with --networks.",
+      allowed.length > 1 && `To connect them all, add --networks ${allowed.join()}.`,
+    ),
+  );
 }
 
 export const askBranchReach = (asker: Asker, fallback: BranchReach | undefined) =>
@@ -124,7 +146,10 @@ function refuseOtherNetworks(
 async function planHub(world: World, plan: Plan, saved: SitePlan | undefined): Promise<SitePlan> {
   const { asker, input, standing } = world;
   const found =
-    standing?.site?.networks ?? flaggedNetworks(world, {}) ?? saved?.networks ?? lansOf(world, plan);
+    standing?.site?.networks ??
+    flaggedNetworks(world, {}) ??
+    saved?.networks ??
+    (await findLans(world, plan, {}));
   const networks = networksFault({}, found)
     ? await (asker && askSiteNetworks(world, asker, {}, found))
     : found;
@@ -240,7 +265,8 @@ async function planBranch(
   saved: SitePlan | undefined,
 ): Promise<SitePlan> {
   const granted = terms.client_networks?.length ? terms.client_networks : undefined;
-  const lans = flaggedNetworks(world, terms) ?? granted ?? saved?.networks ?? lansOf(world, plan);
+  const lans =
+    flaggedNetworks(world, terms) ?? granted ?? saved?.networks ?? (await findLans(world, plan, terms));
   const networks = lans.filter((cidr) => !networkFault(terms, cidr));
   const isSettled = !networksFault(terms, networks) && !lans.some((cidr) => rivalOf(terms, cidr));
   return isSettled ? { kind: 'branch', networks } : resolveConflict(world, plan, terms, lans);

@@ -3,58 +3,28 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import type { DataPorts } from '../../events/net/data-ports.ts';
-import { overlaps } from '../../events/net/route-choice.ts';
 import type { BranchReach } from '../../events/sites.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
+import { networksOn } from '../../projections/desired/interface-roles.ts';
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
-import { isInternalInterface, isPrivate, siteSegments } from '../../projections/desired/site-networks.ts';
+import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
 import { printable } from '../output/terminal.ts';
 import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
-import { networksOn, proposeLans } from './lans.ts';
-import { mayKeepSource, networksFault, termsOf } from './site-rules.ts';
+import { hostOf, interfaceWith, lansOf, leftOutOf, localLansOf } from './lans.ts';
+import { mayKeepSource, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';
-
-const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
-
-const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
-  interfaces.find(({ addresses }) => addresses.some((cidr) => hostOf(cidr) === host));
 
 /** A new certificate takes effect only in an agent that starts with it. */
 const mayChooseTls = ({ running, settings }: World): boolean => !running && settings.tls === undefined;
 
 /** The networks that the next host's setup offers for a service: the private ones, and the site's own public ones. */
-export function ownNetworks({ interfaces }: World, uplink: string): readonly string[] {
-  const segments = interfaces
-    .filter(({ name }) => !isInternalInterface(name))
-    .map((one) => ({ interface: one.name, cidrs: networksOn(one), isUplink: one.name === uplink }));
-  const site = siteSegments(segments).flatMap(({ cidrs }) => cidrs);
-  return [...new Set([...site, ...segments.flatMap(({ cidrs }) => cidrs.filter(isPrivate))])].slice(
-    0,
-    MOST_IN_REACH,
-  );
-}
-
-/** Without a default route, the interface of the plan counts as the uplink. */
-export function lansOf(world: World, { uplinks, joining, parent }: Plan): readonly string[] {
-  const lines = [...world.lines, ...(uplinks?.uplinks ?? []), ...(uplinks?.standby_uplinks ?? [])];
-  const toMember = interfaceWith(world, joining?.welcome?.seen)?.name ?? (lines.length > 0 ? [] : parent);
-  return proposeLans(world.interfaces, lines.map((line) => line.replace(/@.*/, '')).concat(toMember));
-}
-
-/** The LANs that the operator has left out of a new site. The other family of a connected LAN is more likely an oversight. */
-export function localLansOf(world: World, plan: Plan): readonly string[] {
-  const { site } = plan;
-  if (site?.kind !== 'hub' && site?.kind !== 'branch') return [];
-  const terms = site.kind === 'hub' ? {} : termsOf(world, plan.joining);
-  const unconnected = world.interfaces
-    .map(networksOn)
-    .filter((cidrs) => !cidrs.some((cidr) => site.networks.some((one) => overlaps(one, cidr))));
-  return lansOf(world, plan).filter(
-    (cidr) => unconnected.flat().includes(cidr) && !networksFault(terms, [cidr]),
-  );
+export function ownNetworks(world: World, parent: string): readonly string[] {
+  const all = world.interfaces.flatMap((one) => (isInternalInterface(one.name) ? [] : networksOn(one)));
+  return [...new Set([...lansOf(world, { parent }), ...all.filter(isPrivate)])].slice(0, MOST_IN_REACH);
 }
 
 /** `--yes` keeps the defaults that it always had. All other runs get TLS, invitations, `auto`, and the interface that leads to the member. */
@@ -187,20 +157,38 @@ export const BRANCH_REACH: Readonly<Record<BranchReach, string>> = {
 const presentSite = ({ standing }: World, { joining }: Plan) =>
   joining?.welcome ? undefined : standing?.site;
 
+/** One line for each reason. */
+const leftOutLines = (
+  world: World,
+  plan: Plan,
+  key: Line['key'],
+  placed: readonly string[],
+): readonly Line[] =>
+  [...groupBy(leftOutOf(world, plan, placed), ({ reason }) => reason)].map(([reason, all]) =>
+    line(key, 'Left out', `${all.map(({ cidr, name }) => `${cidr} on ${name}`).join(', ')} (${reason})`),
+  );
+
 /** Every network is shown, because the other sites will reach it. */
 function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
   const [{ site }, present] = [plan, presentSite(world, plan)];
   if (site === undefined)
-    return present ? [line('sites', 'Site', `${present.name}, with ${briefly(present.networks)}`)] : [];
+    return present
+      ? [
+          line('sites', 'Site', `${present.name}, with ${briefly(present.networks)}`),
+          ...leftOutLines(world, plan, 'sites', present.networks),
+        ]
+      : [];
   const { kind, name, networks, branchesReach, sharedAddress } = site;
   if (kind === 'one-way') return [line('sites', 'One way', `to ${briefly(networks)} at ${name}`)];
   const local = present ? [] : localLansOf(world, plan);
+  const key = present || kind === 'gateway' ? 'sites' : 'networks';
   const { hub = 'the head office', branches_reach } = termsOf(world, plan.joining).sites ?? {};
   return [
     kind === 'gateway'
       ? line('sites', 'Site', `${name}, with ${briefly(networks)}`)
-      : line(present ? 'sites' : 'networks', 'Networks', networks.join(', ')),
+      : line(key, 'Networks', networks.join(', ')),
     local.length > 0 && line('sites', 'Local only', local.join(', ')),
+    ...leftOutLines(world, plan, key, [...networks, ...local]),
     sharedAddress !== undefined && line('sharedAddress', 'Shared IP', sharedAddress),
     branchesReach !== undefined && line('branchesReach', 'Branches', BRANCH_REACH[branchesReach]),
     kind === 'branch' &&

@@ -144,6 +144,14 @@ export interface HostRoutes {
   readonly exits: ReadonlyMap<ServiceId | PeerId, RouteTable>;
 }
 
+/** One next hop of a unicast route. */
+export interface Hop {
+  readonly cidr: Cidr;
+  readonly interface: string;
+  /** `connected`: the kernel has made it for an address. `static`: an operator has added it. `policy`: it is not in the main table. */
+  readonly kind: 'connected' | 'static' | 'other' | 'policy';
+}
+
 /** A network that a host reaches by a route of its own, or did so. */
 export interface InnerNetwork {
   readonly cidr: Cidr;

@@ -1,4 +1,5 @@
 /** The parts that all others use: identity, log, projections and kernel. */
+
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { Registry } from 'prom-client';
@@ -9,6 +10,7 @@ import { clockBetweenWrites } from '../../events/log/write-queue.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { observed } from '../desired-state/observed.ts';
 import { judgeKernel } from '../host/kernel-check.ts';
+import { createHostWatch } from '../host/watch.ts';
 import { createLicenseTrust, requireSoundLicense } from '../identity/license-trust.ts';
 import { createRecoveryToken } from '../identity/recovery-token.ts';
 import { loadTrustRoots } from '../identity/trust-roots.ts';
@@ -95,7 +97,9 @@ export async function openCore(
   const kernel = platform.createKernel({ addon });
   await undo.start('kernel', kernel);
   if (!settings.observeOnly) undo.add('routing rules', () => releaseRouting(kernel.rt));
-  const kernelFacts = await judgeKernel(settings, kernel, logger);
+  const host = createHostWatch({ kernel, clock, logger });
+  await undo.start('watch of the host', host);
+  const kernelFacts = await judgeKernel(settings, kernel, host.current(), logger);
 
   return {
     platform,
@@ -124,6 +128,7 @@ export async function openCore(
     damper,
     activity: createActivity(clock, log),
     kernel,
+    host,
     kernelFacts,
   };
 }

@@ -5,18 +5,14 @@ import { supports } from '../../events/features.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { calling } from '../../events/slices.ts';
-import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
-import { usesRoles } from '../../projections/roles.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover, type FailoverDeps } from '../desired-state/failover.ts';
-import { observed } from '../desired-state/observed.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
-import { createNetworkWatch } from '../host/networks.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
 import { createRecovery } from '../outcomes/recovery.ts';
@@ -26,7 +22,8 @@ import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Handover } from './handover.ts';
-import { createInnerNetworkWatch } from './inner-networks.ts';
+import { createHostPicture } from './host-picture.ts';
+import { createInnerNetworks } from './inner-networks.ts';
 import { createMasqueradeWatch } from './masquerades.ts';
 import { createNetworkRecord } from './network-record.ts';
 import type { Peering } from './peering.ts';
@@ -74,20 +71,12 @@ export function wireEnforcement(
     record,
   });
   const { detours } = failover;
-  const networks = observed<readonly LocalNetwork[]>([]);
-  const networkWatch = createNetworkWatch({
-    kernel,
-    clock,
-    views,
-    localPeer: identity.peerId,
-    resolve: async (host) => (await addresses.resolver.lookup(host))[0] ?? host,
-    provedAt: (peer) => gossip.observed(peer).proved_at,
-    found: networks.set,
-    logger,
+  const picture = createHostPicture(core, { gossip, addresses }, (drawn) => {
+    inner.follow(drawn);
+    masqueradeWatch.follow(drawn);
   });
-  const innerWatch = createInnerNetworkWatch({
-    kernel,
-    clock,
+  const { networks } = picture;
+  const inner = createInnerNetworks({
     memory: {
       get: () => log.meta.get(INNER_NETWORKS),
       set: (text) => log.writes.run(calling(() => log.meta.set(INNER_NETWORKS, text))),
@@ -96,11 +85,10 @@ export function wireEnforcement(
     localPeer: identity.peerId,
     logger,
   });
-  const inner = innerWatch.networks;
   const desired = createDesired({
     networks,
-    inner,
-    defaults: innerWatch.defaults,
+    inner: inner.networks,
+    defaults: inner.defaults,
     isClone,
     clock,
     log,
@@ -212,31 +200,26 @@ export function wireEnforcement(
       const { guarded_exit, guarded_peers } = projections.desired('firewall');
       return {
         ...guard.facts(),
-        lost: (guarded_exit ?? guarded_peers) && inner.current().filter(({ isLost }) => isLost),
-        unknown: innerWatch.unknown(),
-        unrouted: guarded_exit ? innerWatch.unrouted() : [],
+        lost: (guarded_exit ?? guarded_peers) && inner.networks.current().filter(({ isLost }) => isLost),
+        unknown: inner.unknown(),
+        unrouted: guarded_exit ? inner.unrouted() : [],
       };
     },
     networks: networks.current,
+    interfaces: picture.interfaces,
     masquerades: masqueradeWatch.masquerades.current,
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
     hub: desired.hub,
     classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
     async start(): Promise<void> {
-      await undo.start('network watch', networkWatch);
-      await undo.start('inner networks', innerWatch);
+      undo.add('inner networks', inner.saved);
+      await undo.start('picture of the host', picture);
       await undo.start('network record', networkRecord);
-      await undo.start('rule record', createRuleRecord({ kernel, clock, log, record, logger }));
-      addresses.onChanged(networkWatch.refresh);
-      undo.add(
-        'paths',
-        gossip.onPathsChanged(() => usesRoles(views) && networkWatch.refresh()),
-      );
+      await undo.start('rule record', createRuleRecord({ host: core.host, log, record }));
       projections.bus.on('changed', (name) => {
-        if (name === 'peers' || name === 'services') networkWatch.refresh();
-        if (name === 'peers' || name === 'firewall') innerWatch.followConfiguration();
-        if (name === 'interfaces') void reconcilers.applied('network').then(networkWatch.refresh);
+        if (name === 'peers' || name === 'firewall') inner.follow();
+        if (name === 'interfaces') void reconcilers.applied('network').then(core.host.refresh);
       });
       if (!settings.observeOnly) await undo.start('guard', guard);
       await undo.start('masquerades', masqueradeWatch);

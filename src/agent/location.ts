@@ -1,4 +1,5 @@
 /** Keeps the recorded address of this peer true: announces a move, adopts the address of a NAT, and recognises a clone. */
+import { isDeepStrictEqual } from 'node:util';
 import { ArcticError } from '../../events/errors.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import { calling } from '../../events/slices.ts';
@@ -10,10 +11,10 @@ import { declaredIn } from '../commands/own-address.ts';
 import { isMember } from '../commands/peers.ts';
 import type { Observed } from '../desired-state/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
-import { chooseAddress, findAddress, type HostAddress, readAddresses } from '../host/address.ts';
+import { addressesOf, chooseAddress, findAddress, type HostAddress } from '../host/address.ts';
 import type { Core } from './core.ts';
 
-/** Lets a burst of kernel notices end. */
+/** Lets the route follow a new address, and a burst of changed paths end. */
 const SETTLE_MS = 100;
 /** Doubles with each review that cannot finish. */
 const RETRY_MS = 250;
@@ -56,9 +57,9 @@ export interface Location {
   stop(): void;
 }
 
-export async function createLocation(core: Core, gossip: GossipService): Promise<Location> {
-  const { settings, logger, clock, kernel, identity, log, projections, views, isClone } = core;
-  let addresses = await readAddresses(kernel.rt, settings.parentInterface);
+export function createLocation(core: Core, gossip: GossipService): Location {
+  const { settings, logger, clock, identity, log, projections, views, isClone } = core;
+  let addresses = addressesOf(core.host.current(), settings.parentInterface);
   let memory: Memory = JSON.parse(log.meta.get(MEMORY_KEY) ?? '{}');
   let confirmed: string | undefined;
   let ownSeenAt = clock.monotonic();
@@ -154,7 +155,7 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
     const before = sources();
     if (usableHere() !== undefined) ownSeenAt = clock.monotonic();
     const former = addresses;
-    addresses = await readAddresses(kernel.rt, settings.parentInterface);
+    addresses = addressesOf(core.host.current(), settings.parentInterface);
     // A member that reached an address of this host has passed no NAT, also when the host has lost that address since.
     gossip.forgetSightings(
       (host) => findAddress(former, host) !== undefined && findAddress(addresses, host) === undefined,
@@ -287,8 +288,10 @@ export async function createLocation(core: Core, gossip: GossipService): Promise
       wake();
     },
     start() {
-      unwatch = kernel.watch(({ subsystem, overrun }) => {
-        if (subsystem === 'address' || overrun) wake();
+      let seen = core.host.current().addresses;
+      unwatch = core.host.subscribe((snapshot) => {
+        if (!isDeepStrictEqual(snapshot.addresses, seen)) wake();
+        seen = snapshot.addresses;
       });
       unfollow = gossip.onPathsChanged(wake);
       projections.bus.on('changed', onChanged);

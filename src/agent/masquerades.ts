@@ -1,16 +1,18 @@
 /** Follows the networks that this entry masquerades. Services with `keep_source` show their clients with the entry's own address. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Cidr } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import { overlaps } from '../../events/net/route-choice.ts';
 import type { DesiredFirewall, DesiredTproxy } from '../../projections/desired/contract.ts';
+import { hasNeighbors } from '../../projections/desired/interface-roles.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { Masquerade } from '../engines/tproxy/contract.ts';
 import { isMasqueraded } from '../host/firewall/masqueraded.ts';
 import { createFirewallReader } from '../host/firewall/reader.ts';
-import { hasNeighbours } from '../host/networks.ts';
+import type { HostPicture } from '../host/picture.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
 import { ownSources } from '../rules/tunnel/kept-plan.ts';
@@ -22,7 +24,6 @@ export interface MasqueradeDeps {
   readonly logger: { warn(fields: object, text: string): void };
 }
 
-const MAIN_TABLE = 254;
 const SETTLE_MS = 250;
 /** After a read the next one waits this many times as long, because Kubernetes changes its rules all the time. */
 const REST_FACTOR = 50;
@@ -55,24 +56,31 @@ function scopeOf(entries: DesiredTproxy['entries'], firewall: DesiredFirewall) {
 }
 type Scope = ReturnType<typeof scopeOf>;
 
+/** The neighbors on an uplink belong to no site, whatever the rules do with their packets. */
+function addressesIn({ snapshot: { addresses, links }, interfaces }: HostPicture) {
+  const outer = new Set(interfaces.flatMap(({ name, leadsOut }) => (leadsOut ? name : [])));
+  const uplinks = links.flatMap(({ index, name }) => (outer.has(name) ? index : []));
+  return { addresses, uplinks };
+}
+type Addresses = ReturnType<typeof addressesIn>;
+
 async function findMasquerades(
   { kernel, clock }: MasqueradeDeps,
   scope: Scope,
+  { addresses, uplinks }: Addresses,
 ): Promise<readonly Masquerade[]> {
   if (scope === undefined) return [];
   const { declared, destinations } = scope;
-  const addresses = await kernel.rt.addresses();
   const own = ownSources(declared, addresses);
-  const defaults = await kernel.rt.routes({ table: MAIN_TABLE, where: (length) => length === 0 });
-  const uplinks = new Set(defaults.flatMap((route) => (route.nextHops ?? [route]).map(({ oif }) => oif)));
-  const candidates = addresses.filter(hasNeighbours).flatMap(({ cidr: text, linkIndex }) => {
-    const cidr = networkOf(text) as Cidr;
-    const address = own[familyOf(cidr)];
-    // The neighbors on an uplink belong to no site, whatever the rules do with their packets.
-    if (address === undefined || uplinks.has(linkIndex) || declared.some((one) => overlaps(one, cidr)))
-      return [];
-    return { cidr, linkIndex, address };
-  });
+  const candidates = addresses
+    .filter(({ cidr }) => hasNeighbors(cidr))
+    .flatMap(({ cidr: text, linkIndex }) => {
+      const cidr = networkOf(text) as Cidr;
+      const address = own[familyOf(cidr)];
+      if (address === undefined || uplinks.includes(linkIndex) || declared.some((one) => overlaps(one, cidr)))
+        return [];
+      return { cidr, linkIndex, address };
+    });
   if (candidates.length === 0) return [];
   const judge = createFirewallReader({ elements: false }, { kernel, clock });
   const found = await judge((host) => candidates.filter((one) => isMasqueraded(host, one, destinations)));
@@ -88,13 +96,14 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
   let catchingUp: Promise<void> | undefined;
   const scopeNow = memoLast(scopeOf);
   let scope: Scope;
+  let host: Addresses = { addresses: [], uplinks: [] };
   let restsUntil = 0;
   let hurriesUntil = 0;
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
-      masquerades.set(await findMasquerades(deps, scope));
+      masquerades.set(await findMasquerades(deps, scope, host));
       restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
       if (clock.monotonic() < hurriesUntil) readAfter(SETTLE_MS);
     } catch (error) {
@@ -127,6 +136,11 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
 
   return {
     masquerades,
+    follow(picture: HostPicture): void {
+      const before = host;
+      host = addressesIn(picture);
+      if (!isDeepStrictEqual(host, before)) refresh();
+    },
     /** Follows the services and routes. The reconcilers wait for it, or a new service would refuse the first connections of containers. */
     catchUp(): Promise<void> | undefined {
       const { tproxy, firewall } = deps.desired();
@@ -144,9 +158,10 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
       return waited;
     },
     async start(): Promise<void> {
+      // The host's snapshot has no firewall rules.
       unwatch = kernel.watch(({ subsystem, overrun }) => {
         if (subsystem === 'bridge') hurry();
-        else if (overrun || subsystem === 'nftables' || subsystem === 'address') refresh();
+        else if (overrun || subsystem === 'nftables') refresh();
       });
     },
     stop(): Promise<void> {

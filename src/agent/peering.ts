@@ -164,7 +164,7 @@ export async function wirePeering(
     },
   );
 
-  const location: Location = await createLocation(core, gossip);
+  const location: Location = createLocation(core, gossip);
   await location.checkAtStart();
 
   const membership = createMembershipWatch({

@@ -121,6 +121,7 @@ export function factsOf(context: ApiContext): Facts {
   const siteFacts = siteFactsAt(views, {
     id: identity.peerId,
     networks: context.networks(),
+    interfaces: context.interfaces?.(),
     taken: context.takenNetworks?.().map(({ network }) => network.cidr) ?? [],
     masqueraded: context.masquerades?.().map(({ cidr }) => cidr),
     senders: context.measurements.recentClients(),

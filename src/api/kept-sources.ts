@@ -4,23 +4,19 @@ import { isWithin } from '../../events/net/route-choice.ts';
 import { conflictText, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
-import {
-  clientNetworks,
-  isBehindNat,
-  segmentsOf,
-  siteSegments,
-} from '../../projections/desired/site-networks.ts';
+import { clientNetworks, segmentsOf, siteSegments } from '../../projections/desired/segments.ts';
+import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import type { PeerView, ServiceView } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
 import type { ApiContext } from './context.ts';
 
 /** Servers answer an address of their own LAN directly. A client network that only contains the LAN has its clients elsewhere. */
 function lanClash(entry: PeerView, networks: readonly LocalNetwork[]): KeptSourceFault | undefined {
-  for (const { interface: device, cidrs, isUplink } of siteSegments(segmentsOf(networks, entry.id)))
+  for (const { interface: device, cidrs, leadsThere } of siteSegments(segmentsOf(networks, entry.id)))
     for (const lan of cidrs) {
       const cidr = entry.client_networks?.find((one) => isWithin(one, lan));
       if (cidr === undefined) continue;
-      const isShared = isUplink && !isBehindNat(entry) && !clientNetworks(networks, entry).includes(lan);
+      const isShared = leadsThere && !isBehindNat(entry) && !clientNetworks(networks, entry).includes(lan);
       if (!isShared) return { kind: 'own_lan', peer: entry.name, cidr, lan, device };
     }
   return undefined;

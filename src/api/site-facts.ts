@@ -4,8 +4,9 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import type { HostInterface } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
-import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
 import { missingLinks } from '../../projections/sites/links.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
@@ -17,6 +18,7 @@ import type { ServiceClient } from '../measurements/contract.ts';
 interface Host {
   readonly id: PeerId;
   readonly networks: readonly LocalNetwork[];
+  readonly interfaces?: readonly Pick<HostInterface, 'name' | 'role'>[] | undefined;
   /** The networks that take part of a route, and have a condition of their own. */
   readonly taken?: readonly string[];
   /** Their clients appear as this host, so they need no declaration. */
@@ -52,18 +54,16 @@ function undeclaredNetworks(
   const own = siteOf(host.id);
   const served = [...owned, ...(host.masqueraded ?? [])];
   const isFree = (cidr: string) => isCidr(cidr) && !served.some((one) => overlaps(one, cidr));
-  // Without another peer, no interface is known to be an uplink.
-  const lans = host.networks.some(({ leads_to }) => leads_to.length > 0)
-    ? host.networks.filter(
-        ({ cidr, interface: device, leads_to }) =>
-          leads_to.length === 0 &&
-          !isInternalInterface(device) &&
-          isFree(cidr) &&
-          !own?.local_networks?.some((one) => isWithin(cidr, one)),
-      )
-    : [];
+  const roles = new Map(host.interfaces?.map(({ name, role }) => [name, role]));
+  const lans = host.networks.filter(
+    ({ cidr, interface: device }) =>
+      roles.get(device) === 'lan' && isFree(cidr) && !own?.local_networks?.some((one) => isWithin(cidr, one)),
+  );
+  const isOuter = (one: LocalNetwork) =>
+    ['uplink', 'shared', 'unclear'].includes(roles.get(one.interface) ?? '');
+  const inner = host.networks.filter((one) => !isOuter(one) && roles.get(one.interface) !== 'guests');
   const strays: Host['failing'] = (host.senders ?? []).filter(({ address }) =>
-    lans.some(({ cidr }) => isWithin(hostCidr(address), cidr)),
+    inner.some(({ cidr }) => isWithin(hostCidr(address), cidr)),
   );
   const used = [...strays, ...host.failing].flatMap(({ service: id, address: client, isFailure }) => {
     const service = views.services.get(id as ServiceId);
@@ -73,9 +73,7 @@ function undeclaredNetworks(
     if (isLocalClient(views, id, client)) return [];
     const network = networkAround(address, site === own ? host.networks : []);
     // Anybody on an uplink can send a packet that a route takes.
-    const isOnUplink = host.networks.some(
-      ({ cidr, leads_to }) => cidr === network.cidr && leads_to.length > 0,
-    );
+    const isOnUplink = host.networks.some((one) => one.cidr === network.cidr && isOuter(one));
     if (network.isAssumed ? !isPrivate(address) : isOnUplink) return [];
     // The hub's services also carry the clients of the branches, whose open connections outlast the removal of their network.
     if (isFailure && network.isAssumed && site.id === views.sites().layout?.hub_id) return [];

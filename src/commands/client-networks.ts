@@ -4,7 +4,7 @@ import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import type { ServiceSettings } from '../../events/service-settings.ts';
-import { clientNetworks } from '../../projections/desired/site-networks.ts';
+import { clientNetworks } from '../../projections/desired/segments.ts';
 import { isReserved } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';

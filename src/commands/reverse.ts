@@ -11,7 +11,7 @@ import { namesSites } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
 import { shellWord } from '../../events/text/shell-word.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
-import { clientNetworks } from '../../projections/desired/site-networks.ts';
+import { clientNetworks } from '../../projections/desired/segments.ts';
 import { isSiteService } from '../../projections/sites/links.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';

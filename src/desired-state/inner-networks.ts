@@ -2,22 +2,21 @@
  * Finds the networks that this host reaches by a route of their own. When such a route goes, the kernel sends their traffic towards the
  * internet. So they are remembered, and the guard keeps decrypted packets to them off the uplinks. Pure.
  */
+
 import type { Cidr } from '../../events/brand.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { familyOf, prefixLength } from '../../events/net/cidr.ts';
+import { familyOf } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import type { DefaultRoutes, InnerNetwork } from '../../projections/desired/contract.ts';
+import type { DefaultRoutes, Hop, InnerNetwork } from '../../projections/desired/contract.ts';
 import { EVERYWHERE } from '../../projections/desired/guarded-routes.ts';
-import { isInternalInterface, isPrivate, PRIVATE } from '../../projections/desired/site-networks.ts';
-
-/** One next hop of a unicast route. */
-export interface Hop {
-  readonly cidr: Cidr;
-  readonly interface: string;
-  /** `connected`: the kernel has made it for an address. `static`: an operator has added it. `policy`: it is not in the main table. */
-  readonly kind: 'connected' | 'static' | 'other' | 'policy';
-}
+import type { HostInterface } from '../../projections/desired/interface-roles.ts';
+import {
+  isDefault,
+  isInternalInterface,
+  isPrivate,
+  PRIVATE,
+} from '../../projections/desired/site-networks.ts';
 
 export interface KnownNetwork extends InnerNetwork {
   readonly interface: string;
@@ -28,6 +27,11 @@ export interface KnownNetwork extends InnerNetwork {
    * `alone`: the host has no LAN, so its site may lie behind that route.
    */
   readonly outside?: 'beside a LAN' | 'alone';
+}
+
+export interface Routing {
+  readonly hops: readonly Hop[];
+  readonly interfaces: readonly Pick<HostInterface, 'name' | 'mayLeadOut'>[];
 }
 
 /** The facts that the cluster's configuration has about this host. */
@@ -42,17 +46,14 @@ export interface Declared {
 
 /** Each is compared with all routes over the uplinks. */
 const MAX_ROUTED_NETWORKS = 200;
-/** VPN clients split the default route into halves, or into larger pieces around the private networks. */
-export const MAX_DEFAULT_LENGTH = 8;
 
 const sorted = <T extends string>(all: readonly T[]): T[] => [...new Set(all)].sort();
-const isDefault = (cidr: Cidr): boolean => prefixLength(cidr) <= MAX_DEFAULT_LENGTH && !isPrivate(cidr);
 const isSpecific = ({ cidr, kind }: Hop): boolean =>
   kind !== 'policy' && !isDefault(cidr) && !/^fe[89ab]/.test(cidr);
 
 export function innerNetworks(
   before: readonly KnownNetwork[],
-  hops: readonly Hop[],
+  { hops, interfaces }: Routing,
   declared: Declared,
 ): KnownNetwork[] {
   const known = before.filter(({ behind }) => behind !== 'assumed');
@@ -65,8 +66,11 @@ export function innerNetworks(
   const outward = hops.filter(
     ({ cidr, kind }) => isDefault(cidr) || (kind !== 'connected' && peers.hasPartOf(cidr)),
   );
-  const isUplink = (name: string): boolean =>
-    declared.uplinks.includes(name) || outward.some((one) => one.interface === name && isDefault(one.cidr));
+  const waysOut = new Set([
+    ...declared.uplinks,
+    ...interfaces.flatMap((one) => (one.mayLeadOut ? one.name : [])),
+  ]);
+  const isUplink = (name: string): boolean => waysOut.has(name);
 
   /** A LAN may have a default route too. The last uplinks stand while there is no other, so that a flapping line changes no rule. */
   function outerOf(cidr: Cidr, place: string): readonly string[] {

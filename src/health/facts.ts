@@ -212,7 +212,7 @@ export interface Site {
   /** The directly connected networks, without those of containers. */
   readonly networks: readonly { readonly device: string; readonly address: string; readonly cidr: string }[];
   readonly ways: readonly Way[];
-  /** The interfaces that have a default route, in any table. */
+  /** The interfaces that have a default route in any table, apart from the LANs that this host routes. */
   readonly defaultDevices?: readonly string[];
   /** `rp_filter` drops IPv4 packets from a source without a route. */
   readonly checksSources: boolean;

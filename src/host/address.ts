@@ -1,16 +1,13 @@
 /** Where other peers reach this host. */
 import { isIPv6 } from 'node:net';
-import type { Address, Rtnetlink } from '../kernel/contract.ts';
+import type { Address } from '../kernel/contract.ts';
+import { type HostSnapshot, mainDefaults } from './snapshot.ts';
 
 /** The interface of the default route, IPv4 before IPv6, the lowest metric first; undefined when there is none. */
-export async function defaultInterface(rt: Rtnetlink): Promise<string | undefined> {
-  const MAIN = 254;
-  const routes = await rt.routes({ table: MAIN, where: (prefixLength) => prefixLength === 0 });
-  const [best] = routes
-    .filter((route) => route.oif !== undefined)
-    .sort((a, b) => Number(a.family === 'ipv6') - Number(b.family === 'ipv6') || a.metric - b.metric);
-  if (best === undefined) return undefined;
-  return (await rt.links()).find((link) => link.index === best.oif)?.name;
+export function defaultInterface(snapshot: HostSnapshot): string | undefined {
+  const routes = mainDefaults(snapshot).filter(({ oif }) => oif !== undefined);
+  const best = routes.find(({ family }) => family === 'ipv4') ?? routes[0];
+  return snapshot.links.find(({ index }) => index === best?.oif)?.name;
 }
 
 /** The order in which a host's addresses are offered to other peers: IPv4 first, temporary and deprecated ones last. */
@@ -32,9 +29,9 @@ export interface HostAddresses {
   readonly uplink: readonly HostAddress[];
 }
 
-export async function readAddresses(rt: Rtnetlink, parent: string | undefined): Promise<HostAddresses> {
-  const names = new Map((await rt.links()).map(({ index, name }) => [index, name]));
-  const all = (await rt.addresses())
+export function addressesOf(snapshot: HostSnapshot, parent: string | undefined): HostAddresses {
+  const names = new Map(snapshot.links.map(({ index, name }) => [index, name]));
+  const all = snapshot.addresses
     .filter(({ cidr, duplicate }) => !duplicate && !/^(127\.|169\.254\.|::1\/|fe[89ab])/i.test(cidr))
     .sort(compareAddresses)
     .map(({ cidr, linkIndex, deprecated }) => ({
@@ -42,7 +39,7 @@ export async function readAddresses(rt: Rtnetlink, parent: string | undefined): 
       device: names.get(linkIndex) ?? '',
       ...(deprecated && { deprecated }),
     }));
-  const uplink = all.some(({ device }) => device === parent) ? parent : await defaultInterface(rt);
+  const uplink = all.some(({ device }) => device === parent) ? parent : defaultInterface(snapshot);
   return { all, uplink: all.filter(({ device }) => device === uplink) };
 }
 

@@ -1,6 +1,7 @@
 /** What `arctic doctor` and `arctic setup` learn of this host's kernel without an agent. Leaves nothing behind. */
 
 import { systemClock } from '../../events/clock.ts';
+import type { InterfaceFacts } from '../../projections/desired/interface-roles.ts';
 import type { KernelFacts, Site } from '../health/facts.ts';
 import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
@@ -9,24 +10,15 @@ import { compareAddresses, defaultInterface } from './address.ts';
 import { defaultLines } from './default-lines.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
 import { type SiteOptions, surveySite } from './site.ts';
-
-const MAIN_TABLE = 254;
-/** ARPHRD_ETHER and ARPHRD_INFINIBAND. */
-const LAN_HARDWARE = [1, 32];
+import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from './snapshot.ts';
 
 export interface Inspection {
   readonly kernel: KernelFacts;
   /** Interfaces that could be a parent: up, and neither loopback nor one of ours; that of the default route first. */
-  readonly interfaces: readonly {
-    readonly name: string;
-    readonly addresses: readonly string[];
-    /** In any routing table. */
-    readonly hasDefaultRoute?: boolean;
-    /** A VPN, or a point-to-point device such as a modem. */
-    readonly isTunnel?: boolean;
-    /** It has an IPv4 address from DHCP. */
-    readonly isLeased?: boolean;
-  }[];
+  readonly interfaces: readonly (InterfaceFacts & {
+    /** The networks behind other routers on it, by static routes. */
+    readonly routed?: readonly string[];
+  })[];
   /** The uplinks that the default routes suggest. */
   readonly lines: readonly string[];
 }
@@ -81,30 +73,21 @@ export async function inspectHost(options: {
       () => false,
     );
     const features = await kernel.features().catch(() => undefined);
-    const links = await kernel.rt.links();
-    const addresses = (await kernel.rt.addresses()).toSorted(compareAddresses);
-    const preferred = await defaultInterface(kernel.rt);
+    const snapshot = await readSnapshot(kernel.rt);
+    const { links } = snapshot;
+    const preferred = defaultInterface(snapshot);
     const wanted = options.parentInterface ?? preferred;
-    const defaults = (await kernel.rt.routes({ where: (length) => length === 0 })).filter(
-      ({ type }) => type === 'unicast',
-    );
-    // A LAN can have an IPv6 router of its own, so IPv4 decides for an interface that has it.
-    const hasDefaultRoute = (index: number): boolean => {
-      const hasIPv4 = addresses.some(({ linkIndex, family }) => linkIndex === index && family === 'ipv4');
-      return defaults.some(
-        (route) =>
-          (route.family === 'ipv4' || !hasIPv4) &&
-          (route.nextHops ?? [route]).some(({ oif }) => oif === index),
-      );
-    };
-    const interfaces = links
-      .filter((link) => link.up && link.name !== 'lo' && link.alias?.startsWith('arctic:') !== true)
-      .map((link) => ({
-        name: link.name,
-        addresses: addresses.filter((one) => one.linkIndex === link.index).map((one) => one.cidr),
-        hasDefaultRoute: hasDefaultRoute(link.index),
-        isTunnel: link.kind === 'tun' || !LAN_HARDWARE.includes(link.hardwareType ?? 1),
-        isLeased: addresses.some(({ linkIndex, leased }) => leased && linkIndex === link.index),
+    const hops = hopsOf(snapshot);
+    const interfaces = interfacesOf(
+      {
+        links: links.filter((link) => !isOwnLink(link)),
+        addresses: snapshot.addresses.toSorted(compareAddresses),
+      },
+      hops,
+    )
+      .map((one) => ({
+        ...one,
+        routed: hops.flatMap((hop) => (hop.interface === one.name && hop.kind === 'static' ? hop.cidr : [])),
       }))
       .sort((a, b) => Number(b.name === preferred) - Number(a.name === preferred));
     const { ports } = options;
@@ -116,10 +99,7 @@ export async function inspectHost(options: {
       ));
     return {
       interfaces,
-      lines: defaultLines(
-        await kernel.rt.routes({ table: MAIN_TABLE, where: (length) => length === 0 }),
-        links,
-      ),
+      lines: defaultLines(snapshot),
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,

@@ -6,6 +6,7 @@ import type { Kernel } from '../kernel/contract.ts';
 import type { Settings } from '../settings.ts';
 import { defaultInterface } from './address.ts';
 import { kernelFactsOf } from './inspection.ts';
+import type { HostSnapshot } from './snapshot.ts';
 
 /**
  * What this kernel can do and what else runs on it, each lack as a line of the log. Refuses a kernel without
@@ -14,6 +15,7 @@ import { kernelFactsOf } from './inspection.ts';
 export async function judgeKernel(
   settings: Settings,
   kernel: Kernel,
+  snapshot: HostSnapshot,
   logger: { warn(fields: object, text: string): void },
 ): Promise<KernelFacts> {
   const features = await kernel.features();
@@ -22,10 +24,10 @@ export async function judgeKernel(
       'UNAVAILABLE',
       'this kernel cannot redirect TCP (no TPROXY); load the module nft_tproxy or use a kernel with CONFIG_NFT_TPROXY.',
     );
-  const wanted = settings.parentInterface ?? (await defaultInterface(kernel.rt));
+  const wanted = settings.parentInterface ?? defaultInterface(snapshot);
   const facts = kernelFactsOf(features, {
     nftables: true,
-    parentInterface: (await kernel.rt.links()).find((link) => link.name === wanted)?.name,
+    parentInterface: snapshot.links.find((link) => link.name === wanted)?.name,
     closedInputs: [],
     obstacles: [],
   });

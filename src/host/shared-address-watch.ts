@@ -2,10 +2,10 @@
 import type { Clock } from '../../events/clock.ts';
 import { canonicalIp } from '../../events/net/uplinks.ts';
 import type { SiteView } from '../../projections/views.ts';
-import type { Kernel } from '../kernel/contract.ts';
+import type { HostWatch } from './watch.ts';
 
 export interface SharedAddressDeps {
-  readonly kernel: Pick<Kernel, 'rt' | 'watch'>;
+  readonly host: HostWatch;
   readonly clock: Pick<Clock, 'after'>;
   /** The site of this host. */
   readonly site: () => SiteView | undefined;
@@ -18,7 +18,7 @@ export interface SharedAddressDeps {
 const PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 4_000;
 
-export function createSharedAddressWatch({ kernel, clock, site, report, logger }: SharedAddressDeps) {
+export function createSharedAddressWatch({ host, clock, site, report, logger }: SharedAddressDeps) {
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let reported: string | undefined;
@@ -29,7 +29,7 @@ export function createSharedAddressWatch({ kernel, clock, site, report, logger }
   /** Gives the time to pause. */
   async function check({ id, gateways, shared_address }: SiteView): Promise<number> {
     try {
-      const addresses = await kernel.rt.addresses();
+      const { addresses } = host.current();
       const isHeld = addresses.some(
         ({ cidr }) => canonicalIp(cidr.slice(0, cidr.indexOf('/'))) === shared_address,
       );
@@ -71,9 +71,7 @@ export function createSharedAddressWatch({ kernel, clock, site, report, logger }
     /** The site may have changed. */
     review,
     start(): void {
-      unwatch = kernel.watch(({ subsystem, overrun }) => {
-        if (overrun || subsystem === 'address') review();
-      });
+      unwatch = host.subscribe(review);
       review();
     },
     stop(): void {

@@ -1,5 +1,6 @@
 /** The place of this host in its site: its networks, and its ways to far networks. For doctor and setup. */
 
+import { hasNeighbors, rolesOf } from '../../projections/desired/interface-roles.ts';
 import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site, Way } from '../health/facts.ts';
 import type { Kernel, Link, Route } from '../kernel/contract.ts';
@@ -7,7 +8,7 @@ import type { LoopProbe } from '../kernel/loop-probe.ts';
 import { canonicalCidr, networkOf, parseCidr, textOfAddress } from '../kernel/rt/cidr.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 import { MARK } from '../rules/state.ts';
-import { hasNeighbours } from './networks.ts';
+import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from './snapshot.ts';
 
 const MAIN_TABLE = 254;
 /** Of the routes to directly connected networks. */
@@ -43,12 +44,12 @@ function isPartOf(network: string, { family, destination }: Route): boolean {
   return family === outer.family && networkOf(`${first}/${outer.prefixLength}`) === networkOf(network);
 }
 
-const isInternal = ({ name, alias }: Link): boolean =>
-  isInternalInterface(name) || alias?.startsWith('arctic:') === true;
+const isInternal = (link: Link): boolean => isInternalInterface(link.name) || isOwnLink(link);
 
 export async function surveySite(options: SiteOptions, { kernel, comesBack }: SiteDeps): Promise<Site> {
   const { rt } = kernel;
-  const links = await rt.links();
+  const snapshot = await readSnapshot(rt);
+  const { links, addresses } = snapshot;
   const linkAt = (index: number | undefined) => links.find((link) => link.index === index);
   const probed = new Set(options.probed?.slice(0, MOST_PROBES));
   let main: Promise<readonly Route[]> | undefined;
@@ -83,20 +84,18 @@ export async function surveySite(options: SiteOptions, { kernel, comesBack }: Si
     };
   }
 
-  const defaults = (await rt.routes({ where: (prefixLength) => prefixLength === 0 }))
-    .filter(({ type }) => type === 'unicast')
-    .flatMap((route) => route.nextHops ?? [route]);
-
   return {
-    defaultDevices: links
-      .filter((link) => !isInternal(link) && defaults.some(({ oif }) => oif === link.index))
+    defaultDevices: rolesOf(interfacesOf(snapshot, hopsOf(snapshot)))
+      .filter(({ role, mayLeadOut }) => mayLeadOut && role !== 'lan' && role !== 'guests')
       .map(({ name }) => name),
-    networks: (await rt.addresses()).filter(hasNeighbours).flatMap(({ linkIndex, cidr }) => {
-      const link = linkAt(linkIndex);
-      return link?.up !== true || isInternal(link)
-        ? []
-        : [{ device: link.name, address: cidr.replace(/\/\d+$/, ''), cidr: networkOf(cidr) }];
-    }),
+    networks: addresses
+      .filter(({ cidr }) => hasNeighbors(cidr))
+      .flatMap(({ linkIndex, cidr }) => {
+        const link = linkAt(linkIndex);
+        return link?.up !== true || isInternal(link)
+          ? []
+          : [{ device: link.name, address: cidr.replace(/\/\d+$/, ''), cidr: networkOf(cidr) }];
+      }),
     ways: await Promise.all([...new Set(options.networks)].map(wayTo)),
     checksSources: ((await kernel.sysctl.read('net.ipv4.conf.all.rp_filter')) ?? '0') !== '0',
   };

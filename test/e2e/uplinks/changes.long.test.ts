@@ -1,7 +1,7 @@
 /** The operator changes the declaration under traffic, and peers that meet over IPv6. */
 import t from 'tap';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
-import { segmentsOf, siteSegments } from '../../../projections/desired/site-networks.ts';
+import { segmentsOf, siteSegments } from '../../../projections/desired/segments.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { TWO_WIRES } from '../scenes/uplinks.ts';

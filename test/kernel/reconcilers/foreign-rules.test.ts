@@ -1,7 +1,9 @@
 /** The log has the text of each routing rule that bears on Arctic's own. */
+
 import t from 'tap';
 import { systemClock } from '../../../events/clock.ts';
 import { createRuleRecord } from '../../../src/agent/rule-record.ts';
+import { createHostWatch } from '../../../src/host/watch.ts';
 import { peer } from '../../unit/projections/history.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { makeLab } from './lab.ts';
@@ -18,11 +20,15 @@ const RULES = [
 t.test('foreign rules are recorded as ip takes them', async (t) => {
   const { kernel, router } = await makeLab(t);
   let next = (_rules: readonly string[]): void => undefined;
+  const host = createHostWatch({ kernel, clock: systemClock, logger: console });
+  await host.start();
+  t.teardown(host.stop);
   const watch = createRuleRecord({
-    ...{ kernel, clock: systemClock, logger: console, log: { origin: peer(1), pages: () => [] } },
+    host,
+    log: { origin: peer(1), pages: () => [] },
     record: ([{ data }]) => next(data.rules),
   });
-  await watch.start();
+  watch.start();
   t.teardown(watch.stop);
   const recordedAfter = (script: string, count: number) =>
     new Promise((resolve, reject) => {

@@ -13,6 +13,7 @@ import { exitsIpv6 } from '../../../src/rules/tunnel/desired.ts';
 import { TESTING } from '../../../src/rules/tunnel/openers.ts';
 import { TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
 import { createOffices } from '../../unit/commands/offices.ts';
+import { routingOf } from '../../unit/host/routing.ts';
 import { makeSpaces } from '../netns.ts';
 
 const [HERE, PARIS, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.2.0.0/24'];
@@ -145,7 +146,7 @@ export async function writeTables(kernel, { projections, views, routes = ROUTES 
     log: { subscribe: () => () => undefined },
     detours: observed(new Map()),
     networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
-    inner: observed(innerNetworks([], routes, { uplinks: [], peers: [], networks: [HERE] })),
+    inner: observed(innerNetworks([], routingOf(routes), { uplinks: [], peers: [], networks: [HERE] })),
     defaults: observed(defaultRoutes({ interfaces: [], routed: [] }, [], routes, { uplinks: [] })),
   });
   const desired = renumbered(

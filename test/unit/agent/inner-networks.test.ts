@@ -5,6 +5,7 @@ import {
   unknownNetworks,
   unroutedNetworks,
 } from '../../../src/desired-state/inner-networks.ts';
+import { routingOf } from '../host/routing.ts';
 
 const hop = (text) => {
   const [cidr, name, kind = 'connected'] = text.split(' ');
@@ -16,7 +17,7 @@ const LAN = '10.2.0.0/16 lan0';
 /** The networks after each routing table in turn. */
 function after(tables, declared = {}) {
   const facts = { uplinks: [], peers: [], networks: [], ...declared };
-  const known = tables.reduce((last, table) => innerNetworks(last, table.map(hop), facts), []);
+  const known = tables.reduce((last, table) => innerNetworks(last, routingOf(table.map(hop)), facts), []);
   return known
     .filter(({ outside }) => !outside)
     .map(({ cidr, outer, routed, isLost }) =>
@@ -117,7 +118,7 @@ t.test('a destination with only a default route is unknown', async (t) => {
   const unknown = (table, ...networks) =>
     unknownNetworks(
       networks,
-      innerNetworks([], table.map(hop), { uplinks: [], peers: [], networks }),
+      innerNetworks([], routingOf(table.map(hop)), { uplinks: [], peers: [], networks }),
       table.map(hop),
     );
   t.same(unknown([...WAN, LAN], '10.2.1.0/24', '10.3.0.0/24', '0.0.0.0/0'), ['10.3.0.0/24']);
@@ -129,7 +130,7 @@ t.test("a site's network without a route stays off the uplinks, unless the site 
   const [NEW, site] = ['10.3.0.0/24', ['10.2.0.0/16', '10.3.0.0/24', '10.4.0.0/24']];
   function gateway(table, facts = {}) {
     const hops = table.map(hop);
-    const inner = innerNetworks([], hops, { uplinks: [], peers: [], networks: site, ...facts });
+    const inner = innerNetworks([], routingOf(hops), { uplinks: [], peers: [], networks: site, ...facts });
     const firewall = {
       services: [],
       guarded_exit: true,

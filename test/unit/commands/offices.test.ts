@@ -382,6 +382,11 @@ t.test('a refused client names the network that its site lacks', async (t) => {
   ]);
 });
 
+const interfaces = [
+  { name: 'voice', role: 'lan' },
+  { name: 'wan0', role: 'uplink' },
+];
+
 t.test('a gateway names the missing network of a client that sends only datagrams', async (t) => {
   const { hq, views, branch, service } = createOffices(t);
   const id = branch('paris', PARIS);
@@ -391,14 +396,14 @@ t.test('a gateway names the missing network of a client that sends only datagram
   ];
   const refused = (...addresses) => {
     const senders = addresses.map((address) => ({ service: service('paris-hq').id, address }));
-    return siteFactsAt(views, { id, networks, senders, failing: [] }).undeclared.map(
+    return siteFactsAt(views, { id, networks, interfaces, senders, failing: [] }).undeclared.map(
       (one) => one.refused?.client,
     );
   };
   t.strictSame(refused('10.1.0.7', '192.168.1.2'), [undefined]);
   t.strictSame(refused('10.1.0.7', '10.1.21.7'), ['10.1.21.7']);
   const failing = [{ service: service('paris-hq').id, address: '10.1.21.7', isFailure: true }];
-  const host = { id, networks, senders: failing, failing, masqueraded: ['10.1.20.0/22'] };
+  const host = { id, networks, interfaces, senders: failing, failing, masqueraded: ['10.1.20.0/22'] };
   t.strictSame(siteFactsAt(views, host).undeclared, [], 'a masqueraded network needs no declaration');
 });
 
@@ -546,7 +551,7 @@ t.test('neither a local network nor a stray packet on the uplink is advised', as
   const advised = () =>
     [
       { id: hq, networks: [] },
-      { id: paris, networks },
+      { id: paris, networks, interfaces },
     ].map((host) => siteFactsAt(views, { ...host, failing }).undeclared.map(({ cidr }) => cidr));
   t.strictSame(advised(), [[VOICE], [VOICE]]);
   update('paris', { add_local_networks: [VOICE] });

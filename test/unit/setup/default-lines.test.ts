@@ -10,14 +10,14 @@ const LINKS = ['eth0', 'lte0', 'vpn'].map((name, index) => ({
 })) as Link[];
 const via = (oif: number, gateway: string, more: Partial<Route> = {}) =>
   ({
-    type: 'unicast',
+    table: 254,
     destination: gateway.includes(':') ? '::/0' : '0.0.0.0/0',
     oif,
     gateway,
     metric: 100,
     ...more,
   }) as Route;
-const linesOf = (...routes: Route[]) => defaultLines(routes, LINKS);
+const linesOf = (...routes: Route[]) => defaultLines({ routes, links: LINKS });
 
 t.test('the default routes suggest the uplinks', async (t) => {
   const [first, second, mobile] = [

@@ -51,7 +51,7 @@ const SECOND = {
 const host = (lans = [OWN]): Partial<World> => ({
   lines: ['wan0'],
   interfaces: [
-    { name: 'wan0', addresses: ['198.51.100.5/24'] },
+    { name: 'wan0', addresses: ['198.51.100.5/24'], defaultRoutes: { ipv4: 'main' } },
     { name: 'lan0', addresses: lans },
   ],
 });
@@ -194,6 +194,23 @@ t.test('the next run has the choices of one that failed', async (t) => {
   );
 });
 
+/** It stands beside the office's router, and has an address in a voice VLAN. */
+const BESIDE: Partial<World> = {
+  lines: ['eth0'],
+  interfaces: [
+    {
+      name: 'eth0',
+      addresses: ['10.2.0.7/24'],
+      defaultRoutes: { ipv4: 'main' },
+      routed: ['10.2.8.0/22', HQ],
+    },
+    { name: 'eth0.20', addresses: ['10.2.20.7/24'] },
+    { name: 'docker0', addresses: ['172.17.0.1/16'] },
+    { name: 'virbr0', addresses: ['192.168.122.1/24'] },
+    { name: 'wg0', addresses: ['10.8.0.1/24'] },
+  ],
+};
+
 t.test('the screens of the interview', async (t) => {
   const screens = [];
   for (const [name, world, answers] of [
@@ -203,6 +220,7 @@ t.test('the screens of the interview', async (t) => {
     ['the head office has its only LAN', invited([HQ])],
     ['a second gateway', invited([PARIS], SECOND), ['10.1.0.9']],
     ['a gateway, again', GATEWAY],
+    ['its LAN may be an uplink', { ...invited(), ...BESIDE }, [OWN]],
     ['a limited host without a site or client networks', invited([OWN], { sites: undefined, reach: [HQ] })],
   ])
     screens.push(`# ${name}\n${(await attended(world, answers)).screen}\n`);
@@ -235,6 +253,8 @@ t.test('a script is refused before it joins', async (t) => {
     [invited([OWN], ROUTED), {}],
     [invited([OWN], ROUTED), { networks: '10.0.0.128/25' }],
     [member(), { networks: '172.16.0.0/12' }],
+    [{ ...invited(), ...BESIDE }, {}],
+    [BESIDE, { 'connect-sites': true }],
   ]) {
     const refusal = await unattended(world, flags).catch((error) => error);
     t.equal(refusal.exit, EXIT.usage, JSON.stringify(flags));

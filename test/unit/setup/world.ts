@@ -15,8 +15,8 @@ export const worldIn =
     chooser,
     join: undefined,
     interfaces: [
-      { name: 'wan0', addresses: ['203.0.113.5/24'] },
-      { name: 'wan1', addresses: ['198.51.100.5/24'] },
+      { name: 'wan0', addresses: ['203.0.113.5/24'], defaultRoutes: { ipv4: 'main' } },
+      { name: 'wan1', addresses: ['198.51.100.5/24'], defaultRoutes: { ipv4: 'main' } },
       { name: 'lan', addresses: ['10.2.0.1/16'] },
     ] as World['interfaces'],
     lines: ['wan0', 'wan1'],
