@@ -19,7 +19,7 @@ const RELEASED = {
     kind: 'networks',
     required: true,
     placeholder: 'CIDR,...',
-    help: 'All networks of the site, including those behind its other routers.',
+    help: "All networks of the site, including those behind its other routers; '' for a hub without a LAN.",
   },
 } as const satisfies Record<string, Description>;
 

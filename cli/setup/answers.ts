@@ -22,7 +22,9 @@ export interface SitePlan {
 }
 
 /** The rights of this host in its cluster. */
-export type Terms = Pick<Welcome, 'reach' | 'client_networks' | 'sites'>;
+export type Terms = Pick<Welcome, 'reach' | 'client_networks' | 'sites'> & {
+  readonly isHub?: true | undefined;
+};
 
 /** What setup was told about this host. Written to the state file after every answer; it holds no secret. */
 export interface Answers {

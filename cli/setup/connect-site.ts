@@ -52,7 +52,7 @@ async function carryOut(
     did(
       kind === 'gateway'
         ? `made this host a gateway of site ${name}`
-        : `created site ${name} with ${networks.join(', ')}`,
+        : `created site ${name} with ${networks.join(', ') || 'no networks'}`,
     );
   }
   if (kind === 'hub' && layout?.branches_reach !== branches_reach) {

@@ -18,7 +18,7 @@ import {
   siteFlag,
   siteNotes,
 } from './site-interview.ts';
-import { mayKeepSource, termsOf } from './site-rules.ts';
+import { HUB_TERMS, mayKeepSource, termsOf } from './site-rules.ts';
 import {
   fixedFacts,
   type Line,
@@ -166,7 +166,12 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       return {
         site: {
           ...site,
-          networks: await askSiteNetworks(world, asker, termsOf(world, plan.joining), site.networks),
+          networks: await askSiteNetworks(
+            world,
+            asker,
+            site.kind === 'hub' ? HUB_TERMS : termsOf(world, plan.joining),
+            site.networks,
+          ),
         },
       };
     case 'branchesReach':

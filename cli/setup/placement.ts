@@ -123,6 +123,7 @@ export async function siteStep(
   { destinations, dialed = [] }: Remote,
   given: string | undefined,
 ): Promise<readonly string[]> {
+  if (networks.length === 0) return [];
   const host = await readSite(destinations);
   const lans = host.networks
     .filter(({ cidr }) => networks.some((one) => overlaps(one, cidr)))

@@ -15,6 +15,7 @@ import { doubtOf, lansOf } from './lans.ts';
 import {
   canonical,
   grantCommand,
+  HUB_TERMS,
   networkFault,
   networksFault,
   reachedOneWay,
@@ -62,6 +63,8 @@ function grantText({ standing }: World, terms: Terms, networks: readonly string[
 const sentences = (...all: readonly (string | false | undefined)[]): string =>
   printable(all.filter(Boolean).join(' '));
 
+const NONE = 'none';
+
 export async function askSiteNetworks(
   world: World,
   asker: Asker,
@@ -75,14 +78,16 @@ export async function askSiteNetworks(
     help: sentences(
       doubt ?? (proposed.length === 0 && 'Setup has no LAN to propose.'),
       'List the networks that the other sites may reach, with commas between them. Include those behind other routers. A LAN that you leave out, such as a guest network, stays local.',
+      terms.isHub && `If this host only connects the branches, enter '${NONE}'.`,
     ),
     fallback: proposed.join(',') || undefined,
     check: (text) => {
-      const fault = networksFault(terms, networksIn(text));
+      if (terms.isHub && text === NONE) return undefined;
+      const fault = networksFault({ ...terms, isHub: undefined }, networksIn(text));
       return fault && sentences(fault, grantText(world, terms, networksIn(text)));
     },
   });
-  return canonical(networksIn(answer));
+  return answer === NONE ? [] : canonical(networksIn(answer));
 }
 
 /** The LANs of this host. If an interface may be a LAN or an uplink, the operator decides. */
@@ -135,11 +140,11 @@ function refuseOtherNetworks(
   world: World,
   { name, networks }: Pick<NonNullable<SiteOffer['site']>, 'name' | 'networks'>,
 ): void {
-  const given = flaggedNetworks(world, {});
+  const given = flaggedNetworks(world, HUB_TERMS);
   if (given !== undefined && given.toSorted().join() !== networks.toSorted().join())
     refuseFlag(
       'networks',
-      `site ${name} already exists, with ${networks.join(', ')}. To change it, run at the head office: arctic sites update ${shellWord(name)} --networks ${given.join()}`,
+      `site ${name} already exists, with ${briefly(networks, networks.length)}. To change it, run at the head office: arctic sites update ${shellWord(name)} --networks ${given.join() || "''"}`,
     );
 }
 
@@ -147,11 +152,11 @@ async function planHub(world: World, plan: Plan, saved: SitePlan | undefined): P
   const { asker, input, standing } = world;
   const found =
     standing?.site?.networks ??
-    flaggedNetworks(world, {}) ??
+    flaggedNetworks(world, HUB_TERMS) ??
     saved?.networks ??
-    (await findLans(world, plan, {}));
-  const networks = networksFault({}, found)
-    ? await (asker && askSiteNetworks(world, asker, {}, found))
+    (await findLans(world, plan, HUB_TERMS));
+  const networks = networksFault(HUB_TERMS, found)
+    ? await (asker && askSiteNetworks(world, asker, HUB_TERMS, found))
     : found;
   return {
     kind: 'hub',

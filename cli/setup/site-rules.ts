@@ -15,6 +15,9 @@ import type { World } from './world.ts';
 export const termsOf = ({ standing }: World, joining: Joining | null): Terms =>
   joining?.welcome ?? (standing?.others ? standing.terms : undefined) ?? {};
 
+/** The terms of the head office, which may have no network. */
+export const HUB_TERMS: Terms = { isHub: true };
+
 /** A limited member keeps addresses only in the networks that it was granted. An older member does not state them. */
 export const mayKeepSource = ({ reach, client_networks }: Terms): boolean =>
   !reach || client_networks?.length !== 0;
@@ -46,6 +49,7 @@ export function networkFault(terms: Terms, cidr: string): Fault {
 }
 
 export function networksFault(terms: Terms, networks: readonly string[]): Fault {
+  if (networks.length === 0 && terms.isHub) return undefined;
   if (networks.length === 0 || networks.length > MOST_IN_REACH)
     return `A site needs 1 to ${MOST_IN_REACH} networks, such as 10.1.0.0/24.`;
   const all = canonical(networks);

@@ -145,6 +145,7 @@ export const SOURCES = {
 const MOST_SHOWN = 2;
 
 export function briefly(all: readonly string[], most = MOST_SHOWN): string {
+  if (all.length === 0) return 'no networks';
   return `${all.slice(0, most).join(', ')}${all.length > most ? ` and ${all.length - most} more` : ''}`;
 }
 
@@ -186,7 +187,7 @@ function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
   return [
     kind === 'gateway'
       ? line('sites', 'Site', `${name}, with ${briefly(networks)}`)
-      : line(key, 'Networks', networks.join(', ')),
+      : line(key, 'Networks', networks.join(', ') || 'none: this host only connects the branches'),
     local.length > 0 && line('sites', 'Local only', local.join(', ')),
     ...leftOutLines(world, plan, key, [...networks, ...local]),
     sharedAddress !== undefined && line('sharedAddress', 'Shared IP', sharedAddress),

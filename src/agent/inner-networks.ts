@@ -44,6 +44,7 @@ function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'd
       ...((self?.client_networks ?? []) as readonly Cidr[]),
       ...servers.filter((cidr) => !onward.has(cidr)),
     ],
+    isGateway: self?.site_id !== undefined,
     site: (self?.site_id === undefined ? [] : (self.client_networks ?? [])) as readonly Cidr[],
     delivered: servers.filter((cidr) => !onward.covers(cidr)),
   };

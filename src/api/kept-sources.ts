@@ -37,7 +37,8 @@ export function keptSourceFaults({
     const exits = exitsOf(views, service).flatMap((id) => views.peers.get(id) ?? []);
     const isExit = exits.some(({ id }) => id === local);
     if (!isExit && entry.id !== local) return null;
-    if (!entry.client_networks?.length) return { kind: 'no_networks', peer: entry.name };
+    if (!entry.client_networks?.length && entry.site_id === undefined)
+      return { kind: 'no_networks', peer: entry.name };
     // A host that is still joining has not told its version.
     const old = exits.find(
       ({ id, agent_version }) => id !== local && agent_version && !supports(agent_version, 'keptSources'),

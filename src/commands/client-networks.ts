@@ -29,7 +29,10 @@ export function requireClientNetworks(given: readonly string[], pointer = '/clie
 export function requireSiteNetworks(given: readonly string[], pointer = '/client_networks'): string[] {
   const networks = requireClientNetworks(given, pointer);
   if (networks.length === 0)
-    throw invalid(pointer, 'a site needs at least one network. Give its LANs with --networks CIDR,...');
+    throw invalid(
+      pointer,
+      'a site needs at least one network, unless it is the hub. Give its LANs with --networks CIDR,...',
+    );
   const unfit = networks.find(isReserved);
   if (unfit === undefined) return networks;
   throw invalid(
@@ -62,7 +65,7 @@ export function withKeptSource(
     views.peers.get(id as PeerId),
   );
   if (entry === undefined || exit === undefined) return events;
-  const isKnown = Boolean(entry.client_networks?.length);
+  const isKnown = Boolean(entry.client_networks?.length) || entry.site_id !== undefined;
   const own = !isKnown && entry.id === localPeer ? clientNetworks(networks, exit) : [];
   if (!isKnown && own.length === 0)
     throw invalid(

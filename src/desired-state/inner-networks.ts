@@ -42,6 +42,8 @@ export interface Declared {
   readonly peers: readonly string[];
   /** Its client networks, and the destinations of the services with `reject` that end here. */
   readonly networks: readonly Cidr[];
+  /** A hub may have no network, and must still know its uplinks to drop forged packets. */
+  readonly isGateway?: boolean;
 }
 
 /** Each is compared with all routes over the uplinks. */
@@ -155,7 +157,9 @@ export function innerNetworks(
   const last = before.find(({ outside }) => outside)?.outer ?? [];
   const uplinks = sorted(leading.length > 0 ? leading : last).filter((name) => !shared.includes(name));
   const outside = lans.some((one) => !uplinks.includes(one.interface)) ? 'beside a LAN' : 'alone';
-  const defaults = (uplinks.length > 0 && declared.networks.length > 0 ? EVERYWHERE : []).map(
+  const defaults = (
+    uplinks.length > 0 && (declared.networks.length > 0 || declared.isGateway) ? EVERYWHERE : []
+  ).map(
     (cidr): KnownNetwork => ({
       cidr,
       outer: uplinks,

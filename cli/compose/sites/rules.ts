@@ -81,7 +81,8 @@ function checkValues(parsed: ParsedSite, empty: SiteSpec, views: Views, refuse: 
   for (const { field } of SITE_SETTINGS) {
     const placed = field === 'gateways' ? undefined : parsed[field];
     const values =
-      placed && attempt(placed.at, refuse, () => valuesAfter(views, site, { [field]: placed.value }));
+      placed &&
+      attempt(placed.at, refuse, () => valuesAfter(views, site, { [field]: placed.value }, site.hub));
     if (values && field !== 'gateways') site = { ...site, [field]: values[field] };
   }
   return site;

@@ -18,6 +18,15 @@ export function requireHubGateway({ name, role }: PeerView): void {
   );
 }
 
+/** An older gateway reports the services of a hub without networks as faulty. */
+export function requireHubWithoutLan(views: Views, { localPeer }: Pick<DecisionContext, 'localPeer'>): void {
+  const gateways = views.sites().all.flatMap((site) => site.gateways.filter((id) => id !== localPeer));
+  requireFeature(
+    gateways.map((id) => requirePeer(views, id)),
+    'hubWithoutLan',
+  );
+}
+
 function requireFree(views: Views, peer: PeerView): void {
   if (!isMember(peer))
     throw invalid('/gateways', `${peer.name} cannot be a gateway: it ${absenceOf(views, peer)}.`);
@@ -60,10 +69,10 @@ export function gatewayEvents(
     requireFree(views, peer);
     if (views.sites().layout?.hub_id === site.id) requireHubGateway(peer);
   }
-  requireFeature(
-    joining.filter(({ id }) => id !== localPeer),
-    'sites',
-  );
+  const others = joining.filter(({ id }) => id !== localPeer);
+  requireFeature(others, 'sites');
+  if (views.sites().get(views.sites().layout?.hub_id)?.networks.length === 0)
+    requireFeature(others, 'hubWithoutLan');
   const leaving = views.peers
     .list()
     .filter(({ id, site_id }) => site_id === site.id && !gateways.includes(id));

@@ -2,6 +2,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { freeName } from '../../../events/text/free-name.ts';
+import { shellWord } from '../../../events/text/shell-word.ts';
 import { isAdoptable, isCopyOf, missingLinks } from '../../../projections/sites/links.ts';
 import { networksReached } from '../../../projections/sites/matches.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
@@ -10,7 +11,7 @@ import { requireChangeable } from '../gate.ts';
 import { isMember, requirePeer } from '../peers.ts';
 import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
-import { requireHubGateway } from './gateways.ts';
+import { requireHubGateway, requireHubWithoutLan } from './gateways.ts';
 import { dropRoute, makeLink } from './links.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
 import { createSite } from './sites.ts';
@@ -87,6 +88,13 @@ export function* setLayout(
       '/hub',
       `site ${hub.name} cannot be the hub: it has no gateway. Give it one, or choose another site with --hub.`,
     );
+  const empty = hub && views.sites().all.find((one) => one !== hub && one.networks.length === 0);
+  if (empty)
+    throw invalid(
+      '/hub',
+      `site ${empty.name} cannot be a branch: it has no network. First run 'arctic sites update ${shellWord(empty.name)} --networks CIDR,...'.`,
+    );
+  if (hub?.networks.length === 0) requireHubWithoutLan(views, context);
   for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
   if (hub?.id !== layout?.hub_id || (layout !== undefined && branches_reach !== layout.branches_reach))
     yield* add([

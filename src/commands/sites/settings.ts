@@ -88,12 +88,23 @@ function localNetworksAfter(site: Values, networks: readonly string[], change: S
   );
 }
 
-/** The values of a site after a change, in canonical form. */
-export function valuesAfter(views: Views, site: Values, change: SiteSettings & ListEdits): Values {
+/**
+ * The values of a site after a change, in canonical form.
+ * @param mayBeHub a hub needs no network, because it can serve only to connect the branches
+ */
+export function valuesAfter(
+  views: Views,
+  site: Values,
+  change: SiteSettings & ListEdits,
+  mayBeHub: boolean,
+): Values {
   const { name = site.name, shared_address = site.shared_address } = change;
   const named = listAfter(site, 'networks', change);
   const pointer = change.networks ? '/networks' : change.add_networks ? '/add_networks' : '/remove_networks';
-  const networks = named ? requireSiteNetworks(named, pointer) : site.networks;
+  const networks =
+    named && !(mayBeHub && named.length === 0)
+      ? requireSiteNetworks(named, pointer)
+      : (named ?? site.networks);
   const added = ADDED_SITE_SETTINGS.map(({ field, kind }) => [
     field,
     (kind === 'networks' ? listAfter(site, field as ListField, change) : change[field]) ?? site[field],

@@ -11,14 +11,14 @@ import type { Work } from '../../../events/slices.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { rulesWithoutSite } from '../access/site-deletion.ts';
-import { requireClientNetworks } from '../client-networks.ts';
+import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
 import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
 import { sameValue } from '../same-value.ts';
 import type { Transaction } from '../staged-views.ts';
-import { gatewayEvents, leavingEvents, networksEvent } from './gateways.ts';
+import { gatewayEvents, leavingEvents, networksEvent, requireHubWithoutLan } from './gateways.ts';
 import { dropRoute } from './links.ts';
 import { invalid, requireSite } from './lookup.ts';
 import { requireFreeName, type SiteSettings, valuesAfter } from './settings.ts';
@@ -64,8 +64,13 @@ export function* createSite(
   requireChangeable(views, context);
   const { gateway_ids = [context.localPeer] } = settings;
   const peers = gateway_ids.map((id) => requirePeer(views, id as PeerId));
-  const { name = peers[0]?.name ?? '', networks = peers.flatMap((peer) => peer.client_networks ?? []) } =
-    settings;
+  const {
+    name = peers[0]?.name ?? '',
+    networks = requireSiteNetworks(
+      peers.flatMap((peer) => peer.client_networks ?? []),
+      '/networks',
+    ),
+  } = settings;
   const id = `site_${context.ids.ulid()}` as SiteId;
   yield* add([{ type: 'site.created', entity: id, data: { name: requireFreeName(views, name) } }]);
   yield* updateSite(transaction, id, { ...settings, gateway_ids, networks }, context);
@@ -83,10 +88,12 @@ export function* updateSite(
   const site = requireSite(views, named);
   const taken = requireClientNetworks(settings.take_networks ?? [], '/take_networks');
   for (const cidr of taken) yield* giveUp(transaction, cidr, site, context);
-  const { networks, ...values } = valuesAfter(views, site, {
+  const change = {
     ...settings,
     ...(taken.length > 0 && { add_networks: [...taken, ...(settings.add_networks ?? [])] }),
-  });
+  };
+  const mayBeHub = (views.sites().layout?.hub_id ?? site.id) === site.id;
+  const { networks, ...values } = valuesAfter(views, site, change, mayBeHub);
   const data: EventData['site.updated'] = {};
   if (values.name !== site.name) data.name = values.name;
   if (values.shared_address !== site.shared_address) data.shared_address = values.shared_address;
@@ -97,6 +104,8 @@ export function* updateSite(
   if (holder === undefined || !sameValue(gateways.toSorted(), site.gateways.toSorted()))
     yield* add(gatewayEvents(views, site, gateways, networks, context));
   else if (!sameValue(networks, site.networks)) yield* add([networksEvent(holder, networks)]);
+
+  if (networks.length === 0 && site.networks.length > 0) requireHubWithoutLan(views, context);
 
   for (const row of ADDED_SITE_SETTINGS) {
     const value = values[row.field] ?? row.default;

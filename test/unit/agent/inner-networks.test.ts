@@ -167,5 +167,6 @@ t.test("a site's network without a route stays off the uplinks, unless the site 
     ['wan0', false, false],
     'in a subnet of its own, or a hub without a LAN',
   );
+  t.same(gateway(WAN, { networks: [], isGateway: true })[0], 'wan0', 'a hub without any network');
   t.same(gateway([...WAN, LAN, `${NEW} wan0 static`]), CANNOT_TELL, 'the operator routes it there');
 });

@@ -323,6 +323,21 @@ t.test('the exceptions for a thousand networks fit the engines, and take no publ
   );
 });
 
+t.test('only the hub may have no network', async (t) => {
+  const { hq, views, given, admit, invite, join, branch, update, change, destinations } = createOffices(t);
+  const runs = (entity, version) => given({ type: 'peer.updated', entity, data: { version } });
+  const paris = branch('paris', PARIS);
+  t.throws(() => update('hq', { networks: [] }), /peer paris runs 1.10.0/);
+  runs(paris, '1.11.0');
+  update('hq', { networks: [] });
+  t.throws(() => branch('oslo', VOICE), /peer oslo runs 1.10.0/);
+  join(admit('rome', invite(), '1.11.0'), ROME);
+  t.has(destinations(), { 'paris-hq': ROME, 'first-rome': ROME });
+  t.same(views.peers.get(hq).client_networks ?? [], []);
+  t.throws(() => update('paris', { networks: [] }), /unless it is the hub/);
+  t.throws(() => change({ kind: 'connect_sites', settings: { hub: 'paris' } }), /hq cannot be a branch/);
+});
+
 t.test('networks are added and removed one by one', async (t) => {
   const { views, branch, update } = createOffices(t);
   branch('paris', PARIS);

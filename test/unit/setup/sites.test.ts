@@ -121,7 +121,9 @@ t.test('each answer has flags that give the same plan', async (t) => {
     [host(), [], { 'connect-sites': true }, hub],
     [host(), ['first'], {}, undefined],
     [host(), ['hub', 'branchesReach', 'hub'], { 'branches-reach': 'hub' }, { ...hub, branchesReach: 'hub' }],
-    [host([]), ['hub', OWN], { networks: OWN }, hub],
+    [host([]), ['hub', 'networks', OWN], { networks: OWN }, hub],
+    [host([]), [], { 'connect-sites': true }, { ...hub, networks: [] }],
+    [host(), ['hub', 'networks', 'none'], { networks: '' }, { ...hub, networks: [] }],
     [invited(), [], {}, branch],
     [
       invited(),
@@ -230,7 +232,7 @@ t.test('the screens of the interview', async (t) => {
 t.test('a script is refused before it joins', async (t) => {
   const lines = [];
   for (const [world, flags] of [
-    [host([]), { 'connect-sites': true }],
+    [invited(), { networks: '' }],
     [host(), { networks: '0.0.0.0/0' }],
     [host(), { networks: OWN, 'connect-sites': false }],
     [invited([PARIS, OWN]), {}],
