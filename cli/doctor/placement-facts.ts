@@ -1,10 +1,12 @@
 import { lookup } from 'node:dns/promises';
 import { splitAddress } from '../../events/net/address.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type { Facts, ServiceFacts } from '../../src/health/facts.ts';
 import type { Client } from '../client/client.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';
 import { withNetworks } from '../text/route-sides.ts';
+import { dhcrelayServers } from './dhcp-relay.ts';
 
 /** A host may have 500 services and 50,000 routes; a fault of its placement shows in the first few. */
 const MOST_SERVICES = 20;
@@ -52,6 +54,9 @@ export async function placementFacts(
       ],
     });
     const waysTo = (networks: readonly string[]) => site.ways.filter((way) => networks.includes(way.network));
+    // Without an IPv6 network, this host has no client that could miss an IPv6 route.
+    const hasIPv6 = site.networks.some(({ cidr }) => cidr.includes(':'));
+    const relayedTo = routed.length === 0 ? [] : dhcrelayServers();
     const traffic = routed.length === 0 ? [] : (await client.get('/v1/traffic')).services;
     return {
       placement: {
@@ -65,8 +70,15 @@ export async function placementFacts(
             name,
             side: fromHere ? 'entry' : 'exit',
             // An exit answers through the tunnel. It needs a route only for its check of sources, which is IPv4's.
-            ways: waysTo(networks.filter((one) => fromHere || (site.checksSources && !one.includes(':')))),
+            ways: waysTo(
+              networks.filter((one) =>
+                one.includes(':') ? fromHere && hasIPv6 : fromHere || site.checksSources,
+              ),
+            ),
             hasClient: client === undefined ? undefined : client !== null,
+            dhcrelayServer: relayedTo.find(
+              (server) => fromHere && networks.some((one) => isWithin(`${server}/32`, one)),
+            ),
           };
         }),
       },

@@ -226,6 +226,8 @@ export interface PlacedService {
   readonly ways: readonly Way[];
   /** Another host has made a connection through it. Only an entry can tell. */
   readonly hasClient: boolean | undefined;
+  /** ISC dhcrelay on this host forwards to this server behind the service. */
+  readonly dhcrelayServer?: string | undefined;
 }
 
 export interface PlacementFacts {

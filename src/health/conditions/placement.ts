@@ -116,6 +116,28 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     }),
   },
   {
+    code: 'service-dhcp-relay',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      "ISC dhcrelay forwards to a DHCP server behind a service, but cannot receive that server's replies.",
+    symptoms: ['Traffic is not being routed'],
+    detect: ofServices(({ name, dhcrelayServer: server }) =>
+      server === undefined
+        ? undefined
+        : {
+            text: `DHCP clients get no lease from ${server} through service ${name}. ISC dhcrelay on this host listens only on Ethernet interfaces, and the replies arrive on a tunnel.`,
+            steps: [
+              asRoot(
+                "Stop dhcrelay, and relay with dnsmasq. Give it this host's address on the clients' LAN.",
+                `dnsmasq --port=0 --dhcp-relay=LAN_ADDRESS,${server}`,
+              ),
+              step('Or run dhcrelay on another host of the LAN.'),
+            ],
+          },
+    ),
+  },
+  {
     code: 'service-unused',
     severity: 'info',
     area: 'services',

@@ -14,7 +14,7 @@ const FORWARD_RULES = [
   'iptables -A FORWARD -i arctun+ -m conntrack ! --ctstate DNAT -j ACCEPT',
   'iptables -A FORWARD -o arctun+ -j ACCEPT',
 ];
-const [BIRD] = /^protocol device.*\n.*/m.exec(page('placement.md'));
+const [BIRD] = /^ipv4 table [^`]*/m.exec(page('placement.md'));
 const SERVER = '172.18.0.2';
 
 t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_000 }, async (t) => {
@@ -95,11 +95,11 @@ t.test('Docker and a routing daemon beside connected offices', { timeout: 1_800_
   t.match(await within('a published port', () => sh(paris.host, fetch)), 'published');
 
   await branch.sh(
-    `cat >/etc/bird/bird.conf <<'END'\nrouter id ${paris.gateway};\n${BIRD}\nEND\nmkdir -p /run/bird; bird >/dev/null 2>&1`,
+    `cp /usr/share/bird2/bird.conf /etc/bird; cat >>/etc/bird/bird.conf <<'END'\nrouter id ${paris.gateway};\n${BIRD}\nEND\nmkdir -p /run/bird; bird >/dev/null 2>&1`,
   );
   const learns = (networks) =>
     within(`BIRD has ${networks}`, async () => {
-      const known = (await branch.sh('birdc show route')).match(/^\S+\/\d+/gm) ?? [];
+      const known = (await branch.sh('birdc show route table arctic4')).match(/^\S+\/\d+/gm) ?? [];
       return `${known.sort()}` === `${networks}`;
     });
   await t.resolves(learns([hq.network, '172.18.0.0/16']));
