@@ -1,5 +1,6 @@
 import type { ServiceId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { splitAddress } from '../../../events/net/address.ts';
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
@@ -44,7 +45,10 @@ export function wayBackEndpoints(
     const order = { clients, destinations, served, suspect: suspectOf(id), local: networks() };
     const shared = sharedAddress();
     if (wayBack === undefined) return [];
-    if (shared == null) return checkWayBack(wayBack, order);
+    // A peer whose uplink is in this host's LAN is no server, and replies to its own clients directly.
+    const peers = views.peers.list().map(({ address }) => splitAddress(address).host);
+    const neighbours = async () => (await wayBack.neighbours()).filter((one) => !peers.includes(one));
+    if (shared == null) return checkWayBack({ ...wayBack, neighbours }, order);
     // Servers reply to the gateway that holds the shared address. Its neighbors include the other gateway, which is no server.
     if (!views.peers.get(identity.peerId)?.is_active_gateway) return [];
     const checks = await checkWayBack({ ...wayBack, neighbours: async () => [] }, order);

@@ -166,7 +166,16 @@ const sortChains: readonly NftChain[] = [
         expressions: [...matchCtLabel(LABEL.carried), ...setCtLabel(LABEL.direct)],
       },
       { comment: 'on a route', expressions: [jumpTo('count_left')] },
-      { comment: 'from a routed network', expressions: [...matchCtState('new'), count('was_asked')] },
+      {
+        // This host's own address may lie in the remote network, as behind the head office's router.
+        comment: 'from a routed network',
+        expressions: [
+          ...matchCtState('new'),
+          loadMeta('iif'),
+          compare('!=', hostWord(0)),
+          count('was_asked'),
+        ],
+      },
     ],
   },
   {

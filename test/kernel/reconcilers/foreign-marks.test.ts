@@ -100,3 +100,19 @@ t.test('the counts agree with the packets that reach the far site', async (t) =>
   t.strictSame(await grown(), [], 'a packet counts once');
   t.match(await lab.router.exec('nft', 'list ruleset'), 'clear_ipv4', 'nft can list the counts');
 });
+
+t.test('a host whose own address lies in a route is not the far site', async (t) => {
+  const lab = await makeLab(t);
+  const firewall = desiredOf([{ service: 1, source: null, dest: '10.2.0.0/24' }]);
+  await firewallOf(lab).pass(firewall);
+  const read = createClearReader();
+  const desired = { firewall, iptun: { peers: [] }, tproxy: { entries: [], exits: [], routes: new Map() } };
+  async function outcomesOf(host: typeof lab.router, source: string) {
+    const send = `import socket; s = socket.socket(type=2); s.bind(('${source}', 0)); s.sendto(b'x', ('10.1.0.2', 9))`;
+    await host.exec('python3', '-Sc', send);
+    const counted = read(await lab.kernel.nft.tallies(TABLE, clearMap('ipv4')), desired);
+    return [...counted].map(({ outcome }) => outcome);
+  }
+  t.strictSame(await outcomesOf(lab.router, '10.2.0.1'), []);
+  t.strictSame(await outcomesOf(lab.server, '10.2.0.2'), ['far_side']);
+});
