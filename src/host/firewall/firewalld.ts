@@ -3,6 +3,7 @@ import type { NftRule, NftTable } from '../../kernel/contract.ts';
 import { addressBits } from '../../kernel/rule-walk/bits.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { walk } from '../../kernel/rule-walk/walk.ts';
+import { isOwnLink } from '../snapshot.ts';
 import { firstPacket, type Interface } from './crossings.ts';
 import { type Opening, PLACEHOLDER } from './openings.ts';
 import { TUNNEL } from './traffic.ts';
@@ -29,8 +30,7 @@ export const permanently = (options: readonly string[]): string =>
 export function connectZones(host: Host, table: NftTable, open: readonly Opening[]): string {
   const zone = (link: Interface) => (link === PLACEHOLDER.link ? 'ZONE' : zoneOf(host, table, link));
   const addressed = host.links.filter(
-    ({ index, name }) =>
-      !/^(lo$|arctun|svc_)/.test(name) && host.addresses.some((one) => one.linkIndex === index),
+    (link) => !isOwnLink(link) && host.addresses.some(({ linkIndex }) => linkIndex === link.index),
   );
 
   function policy(name: string, ends: readonly Opening[], own: 'ingress' | 'egress'): readonly string[] {

@@ -1,37 +1,38 @@
 /** Finds the interfaces of a host's own clients and servers. */
 import { overlaps } from '../../../events/net/route-choice.ts';
-import { isInternalInterface, isPrivate } from '../../../projections/desired/site-networks.ts';
-import type { Link, Rtnetlink } from '../../kernel/contract.ts';
-import { networkOf } from '../../kernel/rt/cidr.ts';
+import { rolesOf } from '../../../projections/desired/interface-roles.ts';
+import type { Rtnetlink } from '../../kernel/contract.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
+import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from '../snapshot.ts';
 import type { Lan } from './crossings.ts';
 
-/** A site's network that only the default route leads to is left out, unless the site also has the network of that interface. */
+/** A network of the site counts only if its route does not lead to an uplink. `toPeers`: names of interfaces. */
 export async function readLans(
   rt: Rtnetlink,
   site: readonly string[] | undefined,
-  toPeers: readonly Link[],
+  toPeers: readonly string[],
 ): Promise<readonly Lan[]> {
-  const links = await rt.links();
-  const defaults = await rt.routes({ where: (length) => length === 0 });
-  const outer = [...defaults.map(({ oif }) => oif), ...toPeers.map(({ index }) => index)];
-  const attached = (await rt.addresses()).flatMap(({ cidr, linkIndex }) => {
-    const link = links.find(({ index }) => index === linkIndex);
-    return link?.up && !isInternalInterface(link.name) && isPrivate(networkOf(cidr))
-      ? { link, cidr: networkOf(cidr) as string }
-      : [];
-  });
-  const inner = attached.filter(({ link }) => !outer.includes(link.index));
-  if (site === undefined) return inner.length > 0 ? inner : attached;
-  const own = attached.filter(({ cidr }) => site.some((one) => overlaps(one, cidr)));
-  const routed = await Promise.all(
-    site
-      .filter((cidr) => !own.some((lan) => overlaps(lan.cidr, cidr)))
-      .map(async (cidr) => {
-        const oif = (await rt.routeTo(addressOf(cidr)))?.oif;
-        const link = links.find(({ index }) => index === oif);
-        return link && (!outer.includes(oif) || own.some((lan) => lan.link === link)) ? [{ link, cidr }] : [];
-      }),
+  const snapshot = await readSnapshot(rt);
+  const interfaces = rolesOf(interfacesOf(snapshot, hopsOf(snapshot)), { toPeers, site: site ?? [] }).flatMap(
+    (one) => {
+      const link = snapshot.links.find(({ name }) => name === one.name);
+      return link && !isOwnLink(link) ? { ...one, link } : [];
+    },
   );
-  return [...own, ...routed.flat()];
+  if (site === undefined)
+    return interfaces.flatMap(({ role, link, networks }) =>
+      role === 'lan' || role === 'shared' ? networks.map((cidr) => ({ link, cidr })) : [],
+    );
+  const lans = await Promise.all(
+    site.map(async (cidr) => {
+      const attached = interfaces.flatMap(({ link, networks }) =>
+        networks.filter((one) => overlaps(one, cidr)).map((one) => ({ link, cidr: one })),
+      );
+      const oif = (await rt.routeTo(addressOf(cidr)))?.oif;
+      const way = interfaces.find(({ link }) => link.index === oif);
+      const isInside = way && way.role !== 'uplink' && way.role !== 'unclear';
+      return attached.length === 0 && isInside ? [{ link: way.link, cidr }] : attached;
+    }),
+  );
+  return lans.flat();
 }

@@ -5,6 +5,7 @@ import { networkOf } from '../../kernel/rt/cidr.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { TABLE } from '../../rules/capture/table.ts';
 import { routeOfKey } from '../../rules/shared/select.ts';
+import { isOwnLink } from '../snapshot.ts';
 import { crossingsOf, type Lan } from './crossings.ts';
 import { offloadingRules, skippedRules } from './forward-rules.ts';
 import { readLans } from './lans.ts';
@@ -113,14 +114,11 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
     ? await Promise.all(options.peers.map(async (from) => ({ from, arrival: await interfaceTo(from) })))
     : [{ from: '0.0.0.0/0', arrival: parent }];
   const peers = ways.flatMap(({ from, arrival }) => (arrival ? [{ from, arrival }] : []));
-  const toPeers = peers.map(({ arrival }) => arrival);
+  const toPeers = peers.map(({ arrival }) => arrival.name);
   const lans = configuration ? await readLans(rt, siteNetworks, toPeers) : [];
   // Without a site, a route takes the clients of every interface.
   const everywhere = links
-    .filter(
-      ({ name, index }) =>
-        !/^(lo$|arctun)/.test(name) && addresses.some(({ linkIndex }) => linkIndex === index),
-    )
+    .filter((link) => !isOwnLink(link) && addresses.some(({ linkIndex }) => linkIndex === link.index))
     .flatMap((link) => ['0.0.0.0/0', '::/0'].map((cidr) => ({ link, cidr })));
   const expected =
     routes.length > 0 || !configuration ? routes : futureRoutes(lans, siteNetworks !== undefined);

@@ -15,7 +15,10 @@ import { createMachine, type Machine } from './machine.ts';
 const [, COMPOSE = ''] =
   /```yaml\n(services:.*?)```/s.exec(readFileSync(join(ROOT, 'ops/docs/containers.md'), 'utf8')) ?? [];
 /** Docker has started before forwarding was on, so it drops forwarded packets. */
-const FORWARD_RULES = ['-i', '-o'].map((side) => `iptables -I DOCKER-USER ${side} arctun+ -j ACCEPT`);
+const FORWARD_RULES = [
+  'iptables -A FORWARD -i arctun+ -m conntrack ! --ctstate DNAT -j ACCEPT',
+  'iptables -A FORWARD -o arctun+ -j ACCEPT',
+];
 const FIRST = 'setup --foreground --unattended --first --name exit --parent-interface wan0';
 
 /** The machine's root is an overlay, which cannot hold another. Its cgroup has no controller for a limit of processes. */
