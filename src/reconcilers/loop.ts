@@ -67,6 +67,7 @@ export class ReconcileLoop {
   #queued = false;
   #timer: { readonly due: number; readonly cancel: () => void } | undefined;
   #dirty = true;
+  #wakes = 0;
   #failures = 0;
   #state: ReconcilerStatus['state'] = 'pending';
   #lastRun: string | null = null;
@@ -118,6 +119,7 @@ export class ReconcileLoop {
   /** What is desired may have changed: a pass within `afterMs`, together with whatever else wakes until then. */
   wake(afterMs: number): void {
     this.#dirty = true;
+    this.#wakes += 1;
     this.#schedule(afterMs, 'change');
   }
 
@@ -272,7 +274,9 @@ export class ReconcileLoop {
     const isDue = clock.monotonic() - this.#observedAt >= resyncMs * (isIdle?.() ? IDLE_RESYNCS : 1);
     let scope: PassScope = isDue ? 'full' : this.#scope;
     this.#scope = 'change';
+    let hasLookedAgain = false;
     for (let attempt = 1; ; attempt += 1) {
+      const wakes = this.#wakes;
       let digest = '';
       let position = this.#deps.position();
       const prepared = await this.#passable.prepare(() => {
@@ -287,6 +291,11 @@ export class ReconcileLoop {
         return differences.length;
       }
       const drifted = inputs === this.#inputs && this.#isDrift(digest, differences, problems);
+      // A pass observes by one desired state and plans by a later one. If that state has returned, the two only look like drift.
+      if (drifted && wakes !== this.#wakes && !hasLookedAgain) {
+        [hasLookedAgain, scope, attempt] = [true, 'full', attempt - 1];
+        continue;
+      }
       if (drifted && attempt === 1)
         this.#journal.driftFound(differences, await this.#culprits.of(differences));
       let unmet: readonly Problem[] = [];

@@ -22,6 +22,7 @@ import fc from '../../properties.ts';
 import { History, id, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
 import { routeHistories } from '../projections/route-histories.ts';
+import { makeRunner } from './harness.ts';
 import { desiredIn } from './kernel-reconcilers.ts';
 import { VirtualClock } from './virtual-clock.ts';
 
@@ -141,6 +142,39 @@ t.test('change by change gives the same tables and policies as a start', async (
     { numRuns: 25 },
   );
   t.pass();
+});
+
+t.test('a route that changes and returns during one pass is no drift', async (t) => {
+  const { kernel, log, firewall, follow, digests } = await makeHost();
+  const history = new History();
+  for (const n of [1, 2]) history.member(n);
+  history.service(peer(1), 0, peer(1), peer(2));
+  history.route(peer(1), 1, id('svc', 0), null, '20.0.1.0/24');
+  await follow(history.events);
+  const run = makeRunner([
+    { passable: firewall, digest: () => digests()[0] ?? '', wakesOn: ['firewall'], watches: [] },
+  ]);
+  await run.reconcilers.start();
+  await run.reconcilers.sync();
+  function moveTo(dest_cidr: string): void {
+    history.add(peer(1), 'route.updated', id('rte', 1), { service_id: id('svc', 0), dest_cidr });
+    log.append(history.events.slice(-1));
+    run.changed('firewall');
+  }
+  const { compareTable } = kernel.nft;
+  kernel.nft.compareTable = (...given) => {
+    kernel.nft.compareTable = compareTable;
+    moveTo('20.0.1.0/24');
+    return compareTable(...given);
+  };
+  const pass = run.reconcilers.sync();
+  moveTo('20.0.2.0/24');
+  await pass;
+  await run.reconcilers.stop();
+  t.strictSame(
+    run.recorded.filter(({ type }) => type === 'drift.found'),
+    [],
+  );
 });
 
 /** A few rules have the ranges of all routes. */
