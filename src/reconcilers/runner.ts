@@ -71,12 +71,16 @@ export function createReconcilers(options: ReconcilersOptions, deps: Reconcilers
   let unsubscribe: (() => void)[] = [];
   const unrecorded: AnyNewEvent[] = [];
   let cancelFlush: (() => void) | undefined;
+  const started = new Set<string>();
 
   /** One change wakes several reconcilers. Their passes share a transaction, which costs more than a pass. */
   function record(events: readonly AnyNewEvent[]): void {
     unrecorded.push(...events);
     const isLast = !running.some(({ loop }) => loop.mayRecord);
-    if (isLast || events.some(({ type }) => type !== 'reconcile.applied')) flush();
+    // The history dates the end of a start by the record of the first passes.
+    const isUrgent = events.some(({ type, entity }) => type !== 'reconcile.applied' || !started.has(entity));
+    for (const { entity } of events) started.add(entity);
+    if (isLast || isUrgent) flush();
     else cancelFlush ??= clock.after(RECORD_COALESCE_MS, flush);
   }
 

@@ -349,11 +349,17 @@ t.test('stop ends every timer; cleanup still works', async (t) => {
 
 t.test('the passes of one change are recorded together, and none is lost', async (t) => {
   const [first, second] = [makeShelf(), makeShelf()];
-  const runner = makeRunner([first.entry, second.entry]);
+  const other = { ...second.entry, passable: { ...second.entry.passable, name: 'iptun' as const } };
+  const runner = makeRunner([first.entry, other]);
   await runner.reconcilers.start();
   await runner.clock.advance(0);
+  t.equal(runner.state.transactions, 2, 'the first passes date the end of the start, so they do not wait');
+  runner.types();
+  first.shelf.desired = second.shelf.desired = 'c';
+  runner.changed('firewall');
+  await runner.clock.advance(0);
   t.strictSame(runner.types(), ['reconcile.applied', 'reconcile.applied']);
-  t.equal(runner.state.transactions, 1);
+  t.equal(runner.state.transactions, 3);
   first.shelf.desired = 'b';
   runner.changed('firewall');
   await runner.clock.advance(20);
