@@ -11,7 +11,8 @@ import { Gzip } from 'node:zlib';
 import undiciTimers from 'undici/lib/util/timers.js';
 import type { VirtualTime } from '../virtual-clock.ts';
 
-const UNDER_WAY = /^(Immediate|FSReq|CloseReq)/;
+/** A dynamic import waits on a port for the thread of the loader. */
+const UNDER_WAY = /^(Immediate|FSReq|CloseReq|MessagePort)/;
 const zlibStream = Object.getPrototypeOf(Object.getPrototypeOf(Gzip.prototype));
 
 class Timer {
