@@ -150,8 +150,11 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     let theirs: Extract<Reply, { kind: 'reached' }> | undefined;
     /** An agent from before this test refuses the question. */
     let deaf = false;
+    /** The ports of an agent that has died look closed, too. */
+    let isAlive = false;
 
     const conclude = (): void => {
+      if (!isAlive) return void due.set(link.peer, clock.monotonic() + retryUnreachable(options.heartbeat));
       const out = [...(attempt.closed() ?? []), ...(theirs?.heard === false ? [tunnelAt(there)] : [])];
       const into =
         theirs === undefined ? [] : [...(theirs.closed ?? []), ...(attempt.heard() ? [] : [tunnelAt(here)])];
@@ -178,6 +181,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
         return;
       }
       call(link, { kind: 'reach', token }, (result) => {
+        isAlive = result.ok || result.fault === 'invalid';
         if (result.ok && result.reply.kind === 'reached') theirs = result.reply;
         else deaf = theirs === undefined && (result.ok || result.fault === 'invalid');
         clock.after(REACH_POLL, ask);
