@@ -9,6 +9,7 @@ import type { Clock } from '../clock.ts';
 import type { Log, PageEntry, SignedPage } from '../log/contract.ts';
 import { publicKeyObject, type Signer } from '../proof/ed25519.ts';
 import type { HeldPage } from './held-times.ts';
+import { createClockDoubt, type HolderLog } from './holder-clock.ts';
 import { hasMark, type Mark, RECORD_START, type RecordEnd, readPage, writePage } from './record-page.ts';
 
 const MIB = 1_048_576;
@@ -68,7 +69,7 @@ export interface Copies {
 }
 
 interface Deps {
-  readonly log: Pick<Log, 'origin' | 'head' | 'rows' | 'copies'>;
+  readonly log: Pick<Log, 'origin' | 'rows' | 'copies'> & HolderLog;
   readonly signer: Pick<Signer, 'sign'>;
   readonly clock: Pick<Clock, 'now'>;
 }
@@ -76,6 +77,7 @@ interface Deps {
 export function createCopies({ log, signer, clock }: Deps): Copies {
   const newest = new Map<PeerId, Entry | undefined>();
   const unsaved = new Set<PeerId>();
+  const isDoubted = createClockDoubt(log);
 
   function entryOf(member: PeerId, number?: number): Entry | undefined {
     const entry = log.copies.entry(member, number);
@@ -176,7 +178,8 @@ export function createCopies({ log, signer, clock }: Deps): Copies {
       const last = lastOf(member);
       const entry = number === last?.number ? last : entryOf(member, number);
       if (entry === undefined) throw new RangeError(`the copy of ${member} has no page ${number}`);
-      return { ...entry, window: entry.end.window, ...log.copies.content(member, number) };
+      const window = entry.end.window?.some(isDoubted) ? undefined : entry.end.window;
+      return { ...entry, window, ...log.copies.content(member, number) };
     },
   };
 }

@@ -13,7 +13,7 @@ import type { Page } from './record-page.ts';
 export interface HeldPage extends Omit<PageEntry, 'state'>, SignedPage {
   /**
    * By the holder's clock, the last time at which the member had none of these events, and the time at which they arrived; ms since
-   * the epoch. A holder of 1.10 does not note it.
+   * the epoch. A holder of 1.10 does not note it, and one whose clock was wrong then leaves it out.
    */
   readonly window?: readonly [earliest: number, latest: number] | undefined;
 }

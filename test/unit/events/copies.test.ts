@@ -166,6 +166,34 @@ for (const wasWrong of [true, false])
     });
   });
 
+t.test('a holder whose own clock was wrong states no window', async (t) => {
+  const { clock, hq, branch, id, sync } = pair(t);
+  const step = (step_ms: number) => {
+    clock.advance(step_ms);
+    hq.log.append(
+      [{ type: 'clock.stepped', entity: hq.log.origin, data: { step_ms, after: hq.log.head } }],
+      operator,
+    );
+  };
+  const copyPage = () => {
+    clock.advance(60_000);
+    branch.log.append([agentStopped('x')], operator);
+    sync();
+    clock.advance(60_000);
+  };
+  hq.log.append([agentStarted], operator);
+  copyPage();
+  step(20_000);
+  copyPage();
+  step(-20_000);
+  copyPage();
+  copyPage();
+  t.same(
+    [1, 2, 3, 4].map((number) => hq.copies.pageOf(id, number).window !== undefined),
+    [true, false, false, true],
+  );
+});
+
 t.test('the signed time of a local event replaces a stored one that contradicts it', async (t) => {
   const proven = (stored: number, counter: number, previous = formatHlc(1, 0)) =>
     provenTime(stored, formatHlc(100_000, counter), previous);
