@@ -14,19 +14,29 @@ import {
   claimOf,
   MIN_LACKING_MS,
   overlapOf,
-  plaintextTimes,
+  plaintextClaims,
   releasedTimes,
   type Stretch,
   serviceTimes,
   stretchOf,
 } from '../../projections/history/service-times.ts';
-import { type Collected, collect, type HostRecord, type Source } from '../../projections/verdict/collect.ts';
-import { type MergeResult, merge } from '../../projections/verdict/merge.ts';
+import { silentUses } from '../../projections/history/silent-uses.ts';
+import {
+  type Collected,
+  collect,
+  type HostRecord,
+  type Query,
+  type Source,
+} from '../../projections/verdict/collect.ts';
+import { type Merged, type MergeResult, merge } from '../../projections/verdict/merge.ts';
+import { distance, spanOver } from '../../projections/verdict/spans.ts';
 import { type Peer, withLog } from './history.ts';
 import { asUnreadable, type MemberRecord, type Records } from './records.ts';
 
 /** The newest so many changes are put into words for the page. */
 export const MAX_ENTRIES = 2_000;
+/** Every host has recorded the start or the end of an outage within this time. */
+const MERGE_MARGIN_MS = 600_000;
 const REPLACED = 'the member has lost or rewritten its record; the copy has the earlier one';
 
 export type ReportPeriod = Pick<BundleIndex, 'since' | 'until'>;
@@ -53,7 +63,7 @@ export interface Findings {
   readonly members: readonly MemberFindings[];
   /** The life of each service, without overlaps. */
   readonly times: readonly Claim[];
-  /** The counted and the possible plaintext of each service. An older bundle has no such figures. */
+  /** The claims of counted and possible plaintext, which may overlap. An older bundle has no such figures. */
   readonly plaintext: readonly Claim[] | undefined;
 }
 
@@ -71,7 +81,7 @@ async function readLog(log: LogReader, range: Scope, end: number) {
   const question = { since: instant(range.from), until: instant(Math.min(range.until, recorded - 1)) };
   const lasting = <Span extends { readonly until: string | null }>(span: Span): Span =>
     span.until === isoTime(recorded) ? { ...span, until: null } : span;
-  const { uses, periodsWith } = await inSlices(usesAndPeriods(log, question));
+  const { uses, periodsWith } = await inSlices(usesAndPeriods(log, { ...question, isAudit: !range.isOlder }));
   const { periods } = await inSlices(periodsWith(range.isOlder ? 'problems' : 'possible'));
   const faults = periods.filter(({ traffic }) => !range.isOlder || traffic !== 'failed');
   const carried = uses.map(
@@ -88,10 +98,15 @@ async function readLog(log: LogReader, range: Scope, end: number) {
       },
     }),
   );
+  const silent = range.isOlder ? [] : await inSlices(silentUses(log, question, uses));
   return {
     // These also have the traffic that has lost its route for good.
     periods: (await inSlices(periodsWith('all'))).periods.map(lasting),
-    claims: [...carried, ...faults.map((one) => claimOf(peer_id, lasting(one), end))],
+    claims: [
+      ...carried,
+      ...faults.map((one) => claimOf(peer_id, lasting(one), end)),
+      ...silent.map((one) => ({ ...one, until: Math.min(one.until, end) })),
+    ],
   };
 }
 
@@ -197,6 +212,21 @@ const oneByOne = (source: Source): Source => ({
   },
 });
 
+/** The merge dates an outage by all reports near it, so it reads beyond both ends of the period. Adjacent reports then agree. */
+async function mergeRecords(source: Source, query: Query) {
+  const outline = await source.outline(query);
+  const moved = (time: string, ms: number): string => isoTime(Math.max(0, Date.parse(time) + ms));
+  const [since, until] = [moved(outline.since, -MERGE_MARGIN_MS), moved(outline.until, MERGE_MARGIN_MS)];
+  const evidence = await collect(source, { since, until, limit: 0 });
+  const { merged, missing } = merge(evidence);
+  const isInPeriod = ({ incident }: Merged): boolean =>
+    distance(spanOver([incident, ...incident.consequences]), {
+      from: outline.since,
+      until: outline.until,
+    }) === 0;
+  return { collected: { ...evidence, ...outline }, merged: { missing, merged: merged.filter(isInPeriod) } };
+}
+
 async function findingsIn(
   records: Records,
   opened: ReadonlyMap<string, (MemberRecord & { readonly log: LogReader }) | string>,
@@ -210,11 +240,17 @@ async function findingsIn(
   const own = logOf(records.collector);
   if (typeof own === 'string') throw new TypeError('the collector has no log');
   const query = { since: period.since ?? isoTime(0), until: period.until ?? undefined, limit: MAX_ENTRIES };
-  const collected = await collect(oneByOne(sourceOfLogs(own, async (id) => logOf(id))), query);
+  const logs = oneByOne(sourceOfLogs(own, async (id) => logOf(id)));
+  const { collected, merged } = await mergeRecords(logs, query);
   const { roster, accounts } = collected;
   const until = Math.min(Date.parse(collected.until), endOf(own));
   const founded = Math.min(until, ...roster.members.map((one) => stretchOf(one).from));
   const range = { from: period.since === null ? founded : Math.min(until, Date.parse(period.since)), until };
+  // A gap that is too short to count may be the edge of a longer one, so the records are read a little beyond the range.
+  const margin = isOlder ? 0 : MIN_LACKING_MS;
+  const frame = { from: Math.max(0, range.from - margin), until: Math.min(endOf(own), until + margin) };
+  const clipped = <One extends Stretch>(all: readonly One[]): readonly One[] =>
+    all.map((one) => ({ ...one, ...overlapOf(one, range) })).filter(({ from, until }) => from < until);
 
   const members: MemberFindings[] = [];
   const claims: (readonly Claim[])[] = [];
@@ -226,7 +262,7 @@ async function findingsIn(
     const read =
       typeof source === 'string'
         ? source
-        : await readMember(source, { ...range, isOlder }).then(
+        : await readMember(source, { ...frame, isOlder }).then(
             (one) => ({ ...one, record: { ...source, end: one.end } }),
             asUnreadable,
           );
@@ -243,28 +279,34 @@ async function findingsIn(
         ? { ...stretchOf(one), reason: CAUSES[one.cause] }
         : [],
     );
-    const rest = { from: end, until: range.until, reason: absence ?? 'its history ends there' };
+    const rest = { from: end, until: frame.until, reason: absence ?? 'its history ends there' };
     const lacking = [...joined([...lost, ...replaced]), rest]
-      .map((one) => ({ ...one, ...overlapOf(one, range, stretchOf(life)) }))
+      .map((one) => ({ ...one, ...overlapOf(one, frame, stretchOf(life)) }))
       .filter(({ from, until }) => until - from >= MIN_LACKING_MS);
     members.push({
       ...peer,
       leftAt: is_member ? null : (life.until ?? null),
       record,
       absence,
-      periods,
-      lacking,
+      periods: periods.filter((one) => stretchOf(one).from <= until && stretchOf(one).until >= range.from),
+      lacking: clipped(lacking),
     });
     claims.push(found);
   }
+  const plaintext = isOlder ? undefined : plaintextClaims(roster, range, claims.flat());
+  // The networks of a service that was deleted before the period may still have no route.
+  const deleted = new Set(plaintext?.map(({ service_id }) => service_id));
+  for (const { id } of roster.services) deleted.delete(id);
+  const ever = deleted.size > 0 ? await logs.outline({ ...query, since: isoTime(0), limit: 0 }) : undefined;
+  const services = [...roster.services, ...(ever?.roster.services.filter(({ id }) => deleted.has(id)) ?? [])];
   return {
     own,
     range,
-    collected,
-    merged: merge(collected),
+    collected: { ...collected, roster: { ...roster, services } },
+    merged,
     members,
-    times: (isOlder ? releasedTimes : serviceTimes)(roster, range, claims.flat()),
-    plaintext: isOlder ? undefined : plaintextTimes(roster, range, claims.flat()),
+    times: clipped((isOlder ? releasedTimes : serviceTimes)(roster, frame, claims.flat())),
+    plaintext,
   };
 }
 

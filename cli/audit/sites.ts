@@ -1,25 +1,20 @@
-/** The figures of a bundle's report by site: availability, and readable traffic. A host without a site is a site of its own. */
+/** The sites of a bundle's report, and their availability. A host without a site is a site of its own. */
 import { percentText } from '../../events/audit/report-opening.ts';
 import { spreadsheetRow } from '../../events/audit/report-rows.ts';
 import type { Opening } from '../../events/audit/summary.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { ALL_SITES } from '../../events/sites.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
-import { evidenceOf, overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
+import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
-import { type Findings, joined } from './findings.ts';
+import type { Findings } from './findings.ts';
 
-/** A new gateway joins the cluster first, and gets its site within this time. It is no site of its own meanwhile. */
+/** A gateway is a member for up to this long before it gets its site, or after it has lost that. It is no site of its own meanwhile. */
 const SETUP_MS = 600_000;
-/** Of one pair of sites. */
-const MAX_CAUSES = 3;
 
 export const lasts = ({ from, until }: Stretch): boolean => from < until;
-const lengthOf = (all: readonly Stretch[]): number =>
-  joined(all.filter(lasts)).reduce((ms, { from, until }) => ms + until - from, 0);
 
 export type SiteIndex = ReturnType<typeof indexSites>;
 
@@ -28,10 +23,10 @@ export function indexSites({ collected: { roster } }: Findings, { hosts, fold }:
   const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
   const byHost = groupBy(hosts, ({ key }) => key);
   const gateways = [...byHost].flatMap(([peer_id, terms]) =>
-    terms.flatMap((term, at) => {
-      const isSetup = at === 0 && term.value === null && term.until - term.from < SETUP_MS;
-      const site = term.value ?? peer_id;
-      return isSetup ? [] : { peer_id, site, ...overlapOf(term, members.get(peer_id) ?? term) };
+    terms.flatMap((term) => {
+      const { from, until } = overlapOf(term, members.get(peer_id) ?? term);
+      const isSetup = terms.length > 1 && term.value === null && until - from < SETUP_MS;
+      return isSetup ? [] : { peer_id, site: term.value ?? peer_id, from, until };
     }),
   );
   const ofHost = groupBy(gateways, ({ peer_id }) => peer_id);
@@ -95,33 +90,6 @@ const spanIn = ({ from, until }: Stretch, range: Stretch) => ({
   from: from > range.from ? isoTime(from) : null,
   until: until < range.until ? isoTime(until) : null,
 });
-
-/** A service to all sites may have any of them at its far end, and a hub's service any of them at its near end. */
-export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): Opening['readable'] {
-  const { plaintext = [], collected } = findings;
-  const { planOf } = indexRoster(collected.roster);
-  const toAll = terms.routes.map(({ value }) => value).filter(({ destination }) => destination === ALL_SITES);
-  const [spokes, hubs] = [new Set(toAll.map((one) => one.service_id)), new Set(toAll.map((one) => one.exit))];
-  function pairOf({ service_id, from }: Stretch & { readonly service_id: string }): string {
-    const { entry = '', exits: [exit = ''] = [] } = planOf(service_id, { from: isoTime(from) }) ?? {};
-    const toHub = spokes.has(service_id);
-    return [index.siteOf(entry, from), !toHub && hubs.has(entry), index.siteOf(exit, from), toHub].join(' ');
-  }
-  return [...groupBy(plaintext, pairOf)]
-    .map(([pair, claims]) => {
-      const [from = '', fromHub, to = '', toHub] = pair.split(' ');
-      const causes = [...new Set(claims.map(({ text }) => text))];
-      const more = causes.length - MAX_CAUSES;
-      return {
-        from: { id: from, name: index.nameOf(from), is_hub: fromHub === 'true' },
-        to: { id: to, name: index.nameOf(to), is_hub: toHub === 'true' },
-        ms: lengthOf(claims),
-        counted_ms: lengthOf(claims.filter((one) => evidenceOf(one) === 'counted')),
-        causes: [...causes.slice(0, MAX_CAUSES), ...(more > 0 ? [`and ${more} more`] : [])],
-      };
-    })
-    .sort((a, b) => compareTexts(a.from.name, b.from.name) || compareTexts(a.to.name, b.to.name));
-}
 
 const AVAILABILITY_COLUMNS = [
   ...['Site', 'Gateways', 'Networks', 'Outages', 'Seconds', 'Available seconds', 'Unknown seconds'],

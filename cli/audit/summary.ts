@@ -3,7 +3,12 @@ import { spreadsheetRow } from '../../events/audit/report-rows.ts';
 import type { Opening, ReportSummary } from '../../events/audit/summary.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
-import { evidenceOf, type Stretch, type Traffic } from '../../projections/history/service-times.ts';
+import {
+  evidenceOf,
+  plaintextTimes,
+  type Stretch,
+  type Traffic,
+} from '../../projections/history/service-times.ts';
 import { termsIn } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
@@ -11,7 +16,8 @@ import { fateLines } from '../../projections/verdict/story-text.ts';
 import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import { grantsOf } from './grants.ts';
-import { indexSites, readableOf, sitesOf } from './sites.ts';
+import { readableOf } from './readable.ts';
+import { indexSites, sitesOf } from './sites.ts';
 
 /** Only the last one is wording. */
 export const PERIOD_COLUMNS = [
@@ -25,9 +31,9 @@ const MAX_DETAILS = 6;
 const cellTime = (ms: number): string => isoTime(ms).replace('T', ' ').replace('Z', '');
 
 /** The periods of the states come first. Those of counted and possible plaintext overlap them. */
-const periodsIn = ({ times, plaintext = [] }: Findings) => [
+const periodsIn = ({ times, range, plaintext = [] }: Findings) => [
   ...times,
-  ...plaintext.map((one) => ({ ...one, traffic: evidenceOf(one) })),
+  ...plaintextTimes(range, plaintext).map((one) => ({ ...one, traffic: evidenceOf(one) })),
 ];
 
 export function periodLines(findings: Findings): readonly string[] {

@@ -369,7 +369,7 @@ export const exportHistory: Run = async (context, input) => {
     for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
     if (isPlain)
       terminal.note(
-        'Note: with --annotate, the report would also list bypassed traffic, rejected traffic and conflicting changes. An annotated report can also be checked for completeness.',
+        'Note: with --annotate, the report would also list bypassed traffic, rejected traffic and conflicting changes. An annotated report can also be checked for completeness. With --concise, it also describes the events of newer versions in words.',
       );
     else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
       terminal.note(

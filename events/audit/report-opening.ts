@@ -1,4 +1,5 @@
 /** The first sections of `report.html`, which answer by site. A change of the output needs a new format (report-page.ts). */
+import { groupBy } from '../group-by.ts';
 import { type Content, type Html, html, lengthText, note, short, table, timeText } from './html.ts';
 import type { Opening, ReportSummary } from './summary.ts';
 
@@ -60,11 +61,11 @@ known. Unknown: no record covers the time, so it does not count as available. Th
 }
 
 function readable({ readable: pairs }: Opening, { services }: ReportSummary): Html {
-  const end = ({ name, is_hub }: Opening['readable'][number]['to']): Html =>
-    html`<th class="name">${name}${is_hub && note('or any site behind this hub')}</th>`;
+  const end = (sites: Opening['readable'][number]['to']): Html =>
+    html`<th class="name">${sites.map(({ name }) => name).join(', ')}</th>`;
   const rows = pairs.map(
     ({ from, to, ms, counted_ms, causes }) =>
-      html`${end(from)}${end(to)}${number(length(counted_ms), counted_ms > 0 ? 'alarm' : '')}${number(length(ms - counted_ms), ms > counted_ms ? 'caution' : '')}<td>${causes.map(note)}</td>`,
+      html`${end([from])}${end(to)}${number(length(counted_ms), counted_ms > 0 ? 'alarm' : '')}${number(length(ms - counted_ms), ms > counted_ms ? 'caution' : '')}<td>${causes.map(note)}</td>`,
   );
   const unknown = namesOf(services.filter((one) => one.unknown.ms > 0).flatMap(({ entries }) => entries));
   const heads = ['From', 'To', numberHead('Counted'), numberHead('Possible'), 'Cause'];
@@ -73,7 +74,7 @@ function readable({ readable: pairs }: Opening, { services }: ReportSummary): Ht
     : html`<span class="caution">Possibly.</span> Some traffic would not have been encrypted, but no gateway counted such packets.`;
   return html`<h2>Was traffic between two sites readable?</h2>
 ${rows.length > 0 && html`<p>${finding} No record shows readable traffic between any others.</p>\n`}${table(heads, rows, 'No. No record shows unencrypted traffic between any two sites.')}
-${rows.length > 0 && html`<p class="note">Counted: a gateway saw unencrypted packets in this time. Possible: any affected traffic bypassed Arctic, but no count proves that there was some. Gateways do not count the packets for a network without a route.</p>\n`}${unknown !== '' && html`<p><span class="caution">For a part of the period, no record proves what happened to the traffic of ${unknown}.</span> See Unknown under Services.</p>`}`;
+${rows.length > 0 && html`<p class="note">Counted: a gateway saw unencrypted packets in this time. Possible: any affected traffic bypassed Arctic, but no count proves that there was some. Gateways do not count the packets for a network without a route. For traffic through a hub, a count appears only in the row of the hub and the branch.</p>\n`}${unknown !== '' && html`<p><span class="caution">For a part of the period, no record proves what happened to the traffic of ${unknown}.</span> See Unknown under Services.</p>`}`;
 }
 
 function grantCells({ from, until, author, invited, reason }: Opening['rules' | 'routes'][number]): Html {
@@ -101,10 +102,14 @@ ${more_routes > 0 && html`<p class="caution">This table lacks ${String(more_rout
 }
 
 function completeness({ lacking }: ReportSummary): Html {
+  const gaps = [...groupBy(lacking, ({ name }) => name)].map(([name, own]) => {
+    const ms = own.reduce((sum, { from, until }) => sum + Date.parse(until) - Date.parse(from), 0);
+    return `${lengthText(ms)} of ${name}`;
+  });
   const finding =
     lacking.length === 0
       ? html`Yes. Signed records of every gateway cover the whole period.`
-      : html`<span class="caution">No. The record of ${namesOf(lacking.map(({ name }) => name))} does not cover the whole period.</span> See Gaps in the evidence.`;
+      : html`<span class="caution">No. The records lack ${gaps.join(', ')}.</span> See Gaps in the evidence.`;
   return html`<h2>Is this report complete?</h2>
 <p>${finding}
 To prove that it continues an earlier report, run <code>arctic audit verify THIS.tar.gz --against EARLIER.tar.gz</code>.</p>`;

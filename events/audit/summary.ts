@@ -25,8 +25,7 @@ const Entry = Type.Object({
 
 /** An end is null if it is not inside the report's period. */
 const Part = { from: Nullable(Time), until: Nullable(Time) };
-/** `is_hub`: the traffic may also be that of any site which this hub connects. */
-const End = Type.Object({ id: Text, name: Text, is_hub: Type.Boolean() });
+const End = Type.Object({ id: Text, name: Text });
 /** `from` may lie before the report's period. `until` is null if it was still in force at the end of that period. */
 const Grant = {
   from: Time,
@@ -52,11 +51,11 @@ const OpeningFields = Type.Object({
       unknown_ms: Type.Integer(),
     }),
   ),
-  /** `counted_ms`: the part of `ms` in which a gateway counted unencrypted packets. */
+  /** The figures hold for each site of `to`. `counted_ms`: the part of `ms` in which a gateway counted unencrypted packets. */
   readable: Type.Array(
     Type.Object({
       from: End,
-      to: End,
+      to: Type.Array(End),
       ms: Type.Integer(),
       counted_ms: Type.Integer(),
       causes: Type.Array(Text),

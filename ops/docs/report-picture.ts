@@ -8,7 +8,7 @@ import { requirePrograms } from '../lab/packages.ts';
 requirePrograms({ pngquant: 'pngquant' });
 const sample = join(import.meta.dirname, 'audit-sample/audit.tar.gz');
 const { page, close } = await openBrowser({ url: 'about:blank', close() {} });
-await page.setViewportSize({ width: 1_100, height: 1_000 });
+await page.setViewportSize({ width: 1_100, height: 1_160 });
 await page.setContent(
   execFileSync('tar', ['-xzOf', sample, 'arctic-audit/report.html'], { encoding: 'utf8' }),
 );

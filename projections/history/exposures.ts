@@ -22,6 +22,7 @@ import { type Routing, routingOf } from '../effect/routing.ts';
 import { tableOf, unclaimed } from '../effect/rules.ts';
 import { Fold } from '../fold.ts';
 import { blockOf } from '../sites/blocked.ts';
+import type { AuditedPeriod } from './audited-period.ts';
 import { type Loss, withoutTypos } from './typos.ts';
 
 export type ExposureLog = Pick<LogReader, 'origin' | 'pages' | 'claims' | 'recordedAt'>;
@@ -172,6 +173,7 @@ function periodOf(
     cause: 'no_route',
     detail: `${flows.join(', ')}${more}, ${reason}`,
     on_failure,
+    destinations: [...new Set(regions.map(({ box }) => flowsOf(box).dest_cidr))],
   } as const;
 }
 
@@ -183,7 +185,7 @@ export function* exposuresOf(
   log: ExposureLog,
   question: ExposureQuestion,
   stateTypes: readonly string[],
-): Work<readonly Period[]> {
+): Work<readonly AuditedPeriod[]> {
   const { entering, wanted, network } = question;
   const [[siteRoute] = []] = log.pages({ types: ['route.site_added'], limit: 1 });
   const isCause = (event: AnyEvent): boolean =>

@@ -29,8 +29,10 @@ import type { Moment } from '../../events/time/moment.ts';
 import { countedLapse, type Lapse, lapseText, type Period } from '../../events/time/period.ts';
 import { timesOf } from '../../events/time/two-times.ts';
 import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
+import type { ServiceFacts } from '../verdict/facts.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
 import { faultOfPeriod, findingsOf, verdictFrom } from '../verdict/verdict.ts';
+import type { AuditedPeriod } from './audited-period.ts';
 import { Carriage } from './carriage.ts';
 import { PASSES } from './drift-history.ts';
 import { eachEpisode, type Point, pointOf } from './episodes.ts';
@@ -49,11 +51,13 @@ export interface PeriodQuestion {
    * Adds the periods in which a change had taken traffic out of a service: of all traffic, or of that to one network. They concern no
    * traffic that the service still has, so the verdict on the service lacks them. `problems`: traffic that never got a route
    * again was meant to lose it, so its period counts only in a range in which it begins. `possible`: the periods of an
-   * audit, which do not depend on the range.
+   * audit and of the timeline, which do not depend on the range.
    */
   readonly exposed?: 'all' | 'problems' | 'possible' | Cidr | undefined;
-  /** Only the traffic to this network counts as taken out: by a local network, and with `problems` by a change. */
+  /** Only the traffic to this network counts as taken out: by a local network, and with `problems` or `possible` by a change. */
   readonly network?: Cidr | undefined;
+  /** Adds the fields of `AuditedPeriod`, which no answer of the API has. */
+  readonly isAudit?: boolean;
   /** Leaves out the periods that fail this test. */
   readonly counts?: (period: Period) => boolean;
   /** The newest so many; by default all. */
@@ -62,7 +66,7 @@ export interface PeriodQuestion {
 
 export interface Periods {
   /** Those that overlap the range, each whole, oldest first. */
-  readonly periods: readonly Period[];
+  readonly periods: readonly AuditedPeriod[];
   readonly period_count: number;
 }
 
@@ -185,6 +189,11 @@ function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, sco
 
 const withoutTime = ({ since: _, ...lapse }: Fault): Lapse => lapse;
 
+/** A member can claim a gap for any earlier time, so the state by its other events matters too. */
+const isBypassedInGap = (facts: ServiceFacts): boolean =>
+  facts.gap !== 'log_ended' &&
+  findingsOf({ ...facts, gap: undefined }).faults.some(({ traffic }) => traffic === 'direct');
+
 const oldestFirst = (a: Period, b: Period) => (a.from < b.from ? -1 : Number(a.from > b.from));
 
 interface Reading {
@@ -300,8 +309,10 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
       const known = open.get(id)?.lapse;
       // A copy of the log may end with the very event that began an outage, which then has no length.
       const isCutShort = fault?.cause === 'log_ended' && known !== undefined && known.cause !== 'log_ended';
+      const hidesBypass = question.isAudit && fault?.traffic === 'unknown' && facts && isBypassedInGap(facts);
       const lapse = fault && {
         ...withoutTime(fault),
+        ...(hidesBypass && { hidesBypass }),
         ...(isCutShort && { detail: `until then ${lapseText(known)}` }),
       };
       if (isDeepStrictEqual(lapse, known)) continue;
@@ -358,7 +369,7 @@ function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods
   return { periods, period_count: count };
 }
 
-function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonly Period[]> {
+function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonly AuditedPeriod[]> {
   const { services, exposed, counts = () => true } = question;
   if (exposed === undefined || services?.length === 0) return [];
   const { entering } = yield* partiesOf(log, undefined, {});
@@ -371,7 +382,8 @@ function* exposedPeriods(log: PeriodLog, question: PeriodQuestion): Work<readonl
   const reaches = ({ from, until }: Period): boolean =>
     until === null ? omits !== 'fixes' || Date.parse(from) >= first : Date.parse(until) > first;
   const periods = yield* exposuresOf(log, { entering, wanted, network, omits }, [...MEMBERSHIP, ...SETTINGS]);
-  return periods.filter((one) => Date.parse(one.from) <= last && reaches(one) && counts(one));
+  const found = periods.filter((one) => Date.parse(one.from) <= last && reaches(one) && counts(one));
+  return question.isAudit ? found : found.map(({ destinations: _, ...period }) => period);
 }
 
 /** One pass over the log. The result gives the periods for any choice of `exposed`. */

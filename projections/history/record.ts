@@ -116,7 +116,7 @@ export async function recordOf(source: HubSource, { networks = [], network, ...r
     local: { id: log.origin, networks },
   });
   return {
-    ...(await work(recordedProblems(log, nameOf, range, await work(read.periodsWith('problems'))))),
+    ...(await work(recordedProblems(log, nameOf, range, await work(read.periodsWith('possible'))))),
     hubs: { uses, periods },
     notes: [...(await work(settingNotes(log, first, last))), ...(await work(driftNotes(log, first, last)))],
   };

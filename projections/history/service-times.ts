@@ -4,8 +4,9 @@
  * clips the periods. Pure.
  */
 import { groupBy } from '../../events/group-by.ts';
-import { causeText, fateText, type Period } from '../../events/time/period.ts';
+import { causeText, fateText } from '../../events/time/period.ts';
 import type { Roster } from '../verdict/roster.ts';
+import type { AuditedPeriod } from './audited-period.ts';
 
 /** The gravest first: it counts where two of them overlap. */
 const TRAFFIC = ['plaintext', 'unknown', 'rejected', 'failed', 'encrypted'] as const;
@@ -29,6 +30,10 @@ export interface Claim extends Stretch {
   /** A code; empty for encrypted traffic. */
   readonly cause: string;
   readonly text: string;
+  /** Of unknown traffic: the other events of the record show a bypass. */
+  readonly hidesBypass?: true;
+  /** The networks that have lost their route, and the time of that change. */
+  readonly lost?: { readonly networks: readonly string[]; readonly ms: number };
 }
 
 /** A change reaches its entry within this time, and so does the entry's last event the holder of its copy. No record is missing then. */
@@ -36,8 +41,8 @@ export const MIN_LACKING_MS = 1_000;
 
 const KINDS = { direct: 'plaintext', refused: 'rejected', failed: 'failed', unknown: 'unknown' } as const;
 
-export function claimOf(peer_id: string, period: Period, end: number): Claim {
-  const { service_id, traffic, protocols, tcp_only, counted, cause } = period;
+export function claimOf(peer_id: string, period: AuditedPeriod, end: number): Claim {
+  const { service_id, traffic, protocols, tcp_only, counted, cause, destinations, hidesBypass } = period;
   const basis = counted ? 'count' : cause === 'no_route' || cause === 'local_network' ? 'routes' : 'state';
   return {
     ...{
@@ -50,6 +55,8 @@ export function claimOf(peer_id: string, period: Period, end: number): Claim {
     },
     ...{ from: Date.parse(period.from), until: Math.min(end, period.until ? Date.parse(period.until) : end) },
     is_partial: protocols !== 'all' || tcp_only === true || basis !== 'state',
+    ...(hidesBypass && { hidesBypass }),
+    ...(destinations && { lost: { networks: destinations, ms: Date.parse(period.from) } }),
   };
 }
 
@@ -162,12 +169,32 @@ export const releasedTimes = (roster: Roster, range: Stretch, claims: readonly C
 export const evidenceOf = ({ basis }: Claim) => (basis === 'count' ? 'counted' : 'possible');
 
 /**
+ * The claims of plaintext, clipped to the times in which they count, the oldest first. A network without a route stays readable
+ * after its service was deleted, or got another entry.
+ */
+export function plaintextClaims(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
+  const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
+  const plaintext = claims.flatMap((one): Claim | readonly [] => {
+    if (one.hidesBypass) return { ...one, traffic: 'plaintext', text: `${one.text}, during a bypass` };
+    return one.traffic === 'plaintext' ? one : [];
+  });
+  const losses = plaintext.filter(({ cause }) => cause === 'no_route');
+  const others = plaintext.filter(({ cause }) => cause !== 'no_route');
+  return [
+    ...termsOf(roster, range, others).flatMap(({ within, own }) => own.map((one) => ({ one, within }))),
+    ...losses.map((one) => ({ one, within: overlapOf(range, members.get(one.peer_id) ?? range) })),
+  ]
+    .sort((a, b) => a.one.from - b.one.from)
+    .map(({ one, within }) => ({ ...one, ...overlapOf(one, within) }))
+    .filter(({ from, until }) => from < until);
+}
+
+/**
  * The time in which any traffic of each service was readable, whatever the state of the rest. These periods do not overlap each other
  * either. The newest claim gives the cause, so a lasting one hides no other.
+ * @param claims those of `plaintextClaims`
  */
-export function plaintextTimes(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
-  const plaintext = claims.filter(({ traffic }) => traffic === 'plaintext');
-  return termsOf(roster, range, plaintext).flatMap(({ within, own }) =>
-    partition(within, own, (open) => best(open.toReversed(), byEvidence)),
+export const plaintextTimes = (range: Stretch, claims: readonly Claim[]): readonly Claim[] =>
+  [...groupBy(claims, ({ service_id }) => service_id).values()].flatMap((own) =>
+    partition(range, own, (open) => best(open.toReversed(), byEvidence)),
   );
-}

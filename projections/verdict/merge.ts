@@ -325,7 +325,6 @@ export function merge(evidence: Evidence): MergeResult {
   const lasting = drafts.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
   return {
     merged: drafts
-      .filter((one) => !isUnrouted(one) || (one.from ?? '') >= (evidence.since ?? ''))
       .map((one) => ({
         incident: finish(one, roster),
         root: one.reports[0]?.root,
@@ -345,7 +344,8 @@ export function merge(evidence: Evidence): MergeResult {
 export function storyOf(evidence: Evidence, { merged, missing } = merge(evidence)): Story {
   const those = (unrouted: boolean) =>
     merged.flatMap((one) => (one.isUnrouted === unrouted ? one.incident : []));
-  return { incidents: those(false), unrouted: those(true), missing };
+  const unrouted = those(true).filter(({ from }) => (from ?? '') >= (evidence.since ?? ''));
+  return { incidents: those(false), unrouted, missing };
 }
 
 /**

@@ -111,6 +111,7 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
       ],
     ]),
   );
+  const copyEnds = new Map(accounts.map(({ peer_id, ends_at }) => [peer_id, ends_at]));
   /** The site has an account of the time at which this span begins. */
   const answered = (site: string, { from }: Span): boolean =>
     lostStretches.get(site)?.every((lost) => distance(lost, { from, until: from }) > 0) ?? false;
@@ -300,7 +301,11 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     const reason = unreachable.get(first.peers[0] ?? '')?.[0]?.reason ?? null;
     const cause = 'peer-unreachable';
     if (other !== undefined) return told(cause, `${nameOf(other)} ${is} unreachable from ${name}`, reason);
-    if (!isGone(site, first)) return told(cause, `${name} ${is} cut off from ${listText(others)}`, null);
+    // The holder's clock dates the end of a copy, so a copy that ends in the outage does not prove that the site ran.
+    const hasEnded =
+      Date.parse(copyEnds.get(site) ?? '') < endOf(times) && !own.some(({ host }) => host === site);
+    if (!isGone(site, first) && !hasEnded)
+      return told(cause, `${name} ${is} cut off from ${listText(others)}`, null);
     return told(
       cause,
       `${name} ${is} ${isDown(outage) ? 'down' : `unreachable from ${nameOf(first.host)}`}`,

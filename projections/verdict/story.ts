@@ -91,7 +91,7 @@ export interface ClusterIncident extends Incident {
 export interface Story {
   /** Oldest first. */
   readonly incidents: readonly ClusterIncident[];
-  /** The traffic that a change has taken out of a service, and that no route has taken since. That was the operator's choice. */
+  /** The traffic that a change in the range has taken out of a service, and that no route has taken since. That was the operator's choice. */
   readonly unrouted: readonly ClusterIncident[];
   /** `explained`: an incident already says that the member is unreachable. */
   readonly missing: readonly (Evidence['missing'][number] & {

@@ -49,9 +49,13 @@ export interface Timeline {
 
 const WRITE_MS = 100;
 
-function kindOf({ incident: { cause }, isUnrouted }: Merged): Entry['kind'] {
-  const { fault, isDrift } = problemOf(cause);
-  return isUnrouted ? 'plaintext' : fault === 'lost_record' ? 'unknown' : isDrift ? 'drift' : 'incident';
+/** A network that has left its site may be blocked instead. */
+const isLeak = ({ incident, isUnrouted }: Merged): boolean =>
+  isUnrouted && incident.services.some(({ traffic }) => traffic === 'direct');
+
+function kindOf(one: Merged): Entry['kind'] {
+  const { fault, isDrift } = problemOf(one.incident.cause);
+  return isLeak(one) ? 'plaintext' : fault === 'lost_record' ? 'unknown' : isDrift ? 'drift' : 'incident';
 }
 
 /** The entry lists the fates of the services, so its sentence has only the cause. */
@@ -107,11 +111,13 @@ export function timelineOf(
       details: [...new Set(consequences.map(({ host, text }) => `on ${host}: ${text}`))],
     };
   }
-  /** A standing warning about a host's settings belongs to the time at which it began. */
-  const isNews = ({ incident: { severity, cause, from, services } }: Merged): boolean =>
-    severity === 'info'
-      ? isAgentEnd(cause)
-      : severity === 'critical' || services.length > 0 || (from ?? '') >= since;
+  /** A standing warning about a host's settings belongs to the time at which it began, and so does a blocked network. */
+  function isNews(one: Merged): boolean {
+    const { severity, cause, from, services } = one.incident;
+    if (severity === 'info') return isAgentEnd(cause);
+    const isGrave = one.isUnrouted ? isLeak(one) : severity === 'critical' || services.length > 0;
+    return isGrave || (from ?? '') >= since;
+  }
 
   /** Drift at an end of a service may affect it. An incident says which services it affects. */
   function isInFocus(

@@ -306,17 +306,16 @@ t.test("the periods agree with the clients' own records, and the table is their 
       own.slice(0, -1).map(({ until }) => until),
       `${name} has no hole`,
     );
-    // An entry needs some seconds to notice a stopped exit.
     for (const { from, until, traffic, extent } of own.filter(
       (one) => one.seconds > 10 && one.traffic !== 'unknown',
     ))
-      for (let ms = from + 3_000; ms < until - (traffic === 'encrypted' ? 10_000 : 3_000); ms += 1_000) {
+      for (let ms = from + 3_000; ms < until - 3_000; ms += 1_000) {
         const fate = fates.find((one) => one.from <= ms && ms < one.until)?.fate;
         const isUnrouted = unrouted.some((one) => one.from <= ms && ms < one.until);
         const due = isUnrouted ? ['direct', 'mixed'] : [FATES[traffic], extent === 'part' && 'mixed'];
         if (fate && !due.includes(fate)) wrong.push(`${name} at ${iso(ms)}: ${traffic}, but ${fate}`);
       }
-    for (const traffic of [...Object.keys(FATES), 'unknown', ...OVERLAPPING])
+    for (const traffic of [...Object.keys(FATES), 'failed', 'unknown', ...OVERLAPPING])
       t.equal(
         services.find((one) => one.name === name)[traffic].ms,
         all.reduce((ms, one) => ms + (one.traffic === traffic ? one.until - one.from : 0), 0),
@@ -325,7 +324,7 @@ t.test("the periods agree with the clients' own records, and the table is their 
   t.strictSame(wrong.slice(0, 5), []);
   t.same(
     new Set(periods.map(({ traffic }) => traffic)),
-    new Set([...Object.keys(FATES), 'unknown', 'possible']),
+    new Set([...Object.keys(FATES), 'failed', 'unknown', 'possible']),
   );
   t.match(
     periods.findLast(({ traffic }) => !OVERLAPPING.includes(traffic)),

@@ -89,6 +89,13 @@ t.test('each site was down for as long as the test had cut it off or stopped it'
   }
 });
 
+t.test('no service counts as encrypted while its exit is down', async (t) => {
+  const { encrypted } = reportOf('whole').services.find(({ name }) => name === 'hq-rome');
+  const own = staged.outages.filter(({ site }) => site !== 'paris');
+  const most = staged.cuts.at(-1) - staged.cuts[0] - sum(own, 'ms');
+  t.ok(encrypted.ms <= most + ACCURACY_MS * own.length, `${encrypted.ms} of at most ${most} ms`);
+});
+
 t.test('the reports on adjacent ranges add up', async (t) => {
   for (const site of whole.sites) {
     const own = parts.flatMap(({ sites }) => sites.filter(({ id }) => id === site.id));
@@ -99,9 +106,12 @@ t.test('the reports on adjacent ranges add up', async (t) => {
   for (const field of ['ms', 'counted_ms']) t.equal(sum(pairs, field), sum(whole.readable, field), field);
 });
 
-t.test('only the pair with a bypassed service was readable', async (t) => {
-  t.match(whole.readable, { length: 1, 0: { from: { name: 'hq', is_hub: true }, to: { name: 'rome' } } });
-  t.ok(Math.abs(whole.readable[0].ms - 40_000) < 10_000, `${whole.readable[0].ms} ms`);
+t.test('only the traffic of the bypassed service was readable, also that of the other branch', async (t) => {
+  t.strictSame(
+    whole.readable.map(({ from, to }) => `${from.name} to ${to.map(({ name }) => name)}`),
+    ['hq to rome', 'paris to rome'],
+  );
+  for (const { ms } of whole.readable) t.ok(Math.abs(ms - 40_000) < 10_000, `${ms} ms`);
   t.match(fileOf('part-0', 'report.html'), 'No record shows unencrypted traffic between any two sites');
 });
 

@@ -1,70 +1,114 @@
 /**
- * Plays a day on a simulated cluster, and stores its audit bundle as `fixtures/audit/bundle-VERSION.tar.gz` and as the manual's sample. Run it when
- * the report has changed. The bundle of a released version is never written again: it stands for the archives of auditors.
+ * Plays a week of four connected sites, and stores its audit bundle as `fixtures/audit/bundle-VERSION.tar.gz` and as the manual's sample. Run it
+ * when the report has changed. The bundle of a released version is never written again: it stands for the archives of auditors.
  *
  *   node --import=tsx test/simulation/cluster/sample-bundle.ts
  */
 import { copyFileSync, rmSync } from 'node:fs';
+import { register } from 'node:module';
 import { join } from 'node:path';
 import { RELEASES } from '../../../ops/lab/release.ts';
 import { readBuild } from '../../../src/version.ts';
-import { HUB, service, workload } from '../../cluster/plan.ts';
+import { HUB, linesOf, vlanOf } from '../../cluster/plan.ts';
 import { call, run } from '../../cluster/world.ts';
-import { withSimulatedCluster } from './cluster.ts';
+import { SITES_PLAN } from './plans.ts';
 
-const MINUTE = 60_000;
+// A quiet day takes minutes to simulate. The script sets all clocks forward instead, and these agents do not record that as a step.
+const script = (text: string): string => `data:text/javascript,${encodeURIComponent(text)}`;
+const NO_WATCH = script('export const createTimeWatch = () => ({ start() {}, stop() {} });');
+register(
+  script(`export const resolve = (name, context, next) =>
+    name === './time-watch.ts' && context.parentURL.endsWith('/agent.ts') ? { url: ${JSON.stringify(NO_WATCH)}, shortCircuit: true } : next(name, context);`),
+);
+const { withSimulatedCluster } = await import('./cluster.ts');
+
+const [MINUTE, DAY] = [60_000, 86_400_000];
 const { version } = readBuild();
 const sample = join(import.meta.dirname, '../../../ops/docs/audit-sample/audit.tar.gz');
-const branches = ['paris', 'rome', 'oslo'];
-const lan = { hq: 1, paris: 2, rome: 3, oslo: 4 };
 const plan = {
-  sites: [HUB, ...branches],
-  lan,
-  lines: [`${HUB}/wan0`, `${HUB}/wan1`, ...branches.map((site) => `${site}/wan0`)],
-  standby: [],
-  behindNat: branches,
-  workloads: [
-    service('pay', 'paris', 'reject', HUB),
-    service('stock', 'rome', 'reject', HUB),
-    service('web', 'oslo', 'direct', HUB),
-  ].map((one, at) => workload({ lan }, 10 + at, 7001 + at, one)),
+  ...SITES_PLAN,
+  sites: [...SITES_PLAN.sites, 'oslo'],
+  lan: { ...SITES_PLAN.lan, oslo: 4 },
+  lines: [...SITES_PLAN.lines, 'oslo/wan0'],
+  behindNat: [...SITES_PLAN.behindNat, 'oslo'],
+  vlans: { hq: 'listed' } as const,
+  workloads: SITES_PLAN.workloads.filter(({ fromVlan, toVlan }) => !fromVlan && !toVlan),
 };
+const PAYMENTS = vlanOf(plan, HUB).join();
+/** A gateway does not block a public network that has left its site. */
+const SERVERS = '198.51.100.0/24';
 
-await withSimulatedCluster(plan, 1, async (cluster) => {
+await withSimulatedCluster(plan, 1, async (cluster, world) => {
   const { acts, sleep } = cluster;
-  const arctic = (line: string, reason: string) =>
-    run(cluster, HUB, ...line.split(' '), '--yes', '--reason', reason);
-  const [{ dest_cidr }] = JSON.parse(await run(cluster, HUB, 'routes', 'list', '--service', 'pay', '--json'));
-  await arctic('access deny --from all --to 10.91.1.0/24 --ports 22', 'SEC-12: no SSH from the branches');
-  await sleep(MINUTE);
-  const since = new Date(cluster.now() - (cluster.now() % MINUTE)).toISOString();
-  await sleep(MINUTE);
-  await arctic('routes update 1 --service pay --dest-cidr 10.99.0.0/24', 'CHG-4711: new payment network');
-  await sleep(95_000);
-  await arctic(`routes update 1 --service pay --dest-cidr ${dest_cidr}`, 'CHG-4711: undo a typo');
-  await sleep(MINUTE);
-  await acts.deleteRoutingRules?.('rome');
-  await sleep(MINUTE);
-  await acts.stop?.(HUB, 'stop');
-  await sleep(50_000);
-  await acts.start?.(HUB);
-  await sleep(2 * MINUTE);
-  await arctic('peers delete paris', 'the office has closed');
-  await sleep(MINUTE);
-  await acts.stop?.('oslo', 'kill');
-  await sleep(2 * MINUTE);
-  rmSync(sample, { force: true });
-  const { stderr } = await cluster.arctic(
-    HUB,
-    'audit',
-    'export',
-    '--all',
-    '--without-license',
-    '--since',
-    since,
-    '--file',
-    sample,
+  const now = () => cluster.now() + world.host(HUB).skewMs;
+  const monday = (Math.floor(now() / (7 * DAY)) * 7 + 11) * DAY;
+  /** Day 0 is Monday. */
+  async function on(day: number, time: string): Promise<void> {
+    await sleep(MINUTE);
+    const step = monday + day * DAY + Date.parse(`1970-01-01T${time}Z`) - MINUTE - now();
+    for (const host of world.hosts) host.skewMs += step;
+    await sleep(MINUTE);
+  }
+  /** Gives the function that makes a change with a new credential. */
+  async function operator(name: string) {
+    const { client_id, client_secret } = await call(cluster, HUB, 'POST', '/v1/credentials', { name });
+    const body = new URLSearchParams({ grant_type: 'client_credentials', client_id, client_secret });
+    return async (line: string, reason: string) => {
+      const token = JSON.parse((await cluster.request(HUB, 'POST', '/v1/oauth/token', { body })).text);
+      await run(cluster, HUB, ...line.split(' '), '--yes', '--reason', reason, '--token', token.access_token);
+    };
+  }
+  async function lineFails(site: string, ms: number): Promise<void> {
+    const mend = await acts.cut(linesOf(plan, site));
+    await sleep(ms);
+    await mend();
+    await sleep(30_000);
+  }
+
+  const [security, netops] = [await operator('security'), await operator('netops')];
+  await netops(`sites update rome --add-networks ${SERVERS}`, 'CHG-4690: servers in Rome');
+  await security(`access deny --from branches --to ${PAYMENTS}`, 'SEC-12: payment network');
+  await security(
+    `access allow --from rome --to ${PAYMENTS} --protocol tcp --ports 443`,
+    'SEC-13: card terminals',
   );
+
+  await on(0, '09:14:20');
+  for (const ms of [8_000, 8_000, 150_000]) await lineFails('rome', ms);
+  await on(1, '06:41:05');
+  await acts.reboot('paris');
+  await sleep(6 * MINUTE);
+  await acts.start('paris');
+  await on(2, '14:02:31');
+  await netops(`sites update rome --remove-networks ${SERVERS}`, 'CHG-4711: tidy up the networks');
+  await sleep(95_000);
+  await netops(`sites update rome --add-networks ${SERVERS}`, 'CHG-4711: the servers are still in use');
+  await on(3, '10:30:12');
+  await security(
+    `access allow --from paris --to ${PAYMENTS} --protocol tcp --ports 22`,
+    'SEC-19: maintenance',
+  );
+  await on(3, '16:05:47');
+  await security('access delete 3', 'SEC-19: finished');
+  await on(4, '11:20:09');
+  await acts.deleteRoutingRules('rome');
+  await on(5, '22:00:03');
+  await acts.stop(HUB, 'stop');
+  await sleep(50_000);
+  await acts.start(HUB);
+  await on(6, '17:45:26');
+  await netops('sites delete paris', 'CHG-4720: the office has closed');
+  await netops('peers delete paris', 'CHG-4720: the office has closed');
+  await on(6, '23:57:00');
+  await acts.stop('oslo', 'kill');
+  await sleep(5 * MINUTE);
+
+  rmSync(sample, { force: true });
+  const [since, until] = [monday, monday + 7 * DAY].map((ms) => new Date(ms).toISOString());
+  // The command line reads the clock of this process.
+  Date.now = now;
+  const line = `audit export --all --without-license --since ${since} --until ${until} --file ${sample}`;
+  const { stderr } = await cluster.arctic(HUB, ...line.split(' '));
   const { public_key } = await call<{ public_key: string }>(cluster, HUB, 'GET', '/v1/cluster/identity');
   process.stdout.write(`${stderr}The collector's key, for audit-format.md: ${public_key}\n`);
 });

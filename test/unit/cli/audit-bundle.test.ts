@@ -90,7 +90,7 @@ t.test('the sample bundle verifies, and answers questions', async (t) => {
   });
   t.match(await arctic(SAMPLE, vector('Public key')), { code: 1, stdout: /nothing vouches for the key/ });
   t.match(independent(SAMPLE, vector('Public key')), { status: 1 });
-  t.match(await home.run(['history', '10.91.1.10', '--db', SAMPLE, '--peer', 'paris']), {
+  t.match(await home.run(['history', '198.51.100.10', '--db', SAMPLE, '--peer', 'paris']), {
     code: 0,
     stdout: /for 1 min 3\d s .*NOT encrypted/,
   });

@@ -10,6 +10,7 @@ import { openDatabase } from '../../../events/log/schema.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { formatHlc, isoTime } from '../../../events/time/hlc.ts';
+import { momentOf } from '../../../events/time/moment.ts';
 import { lengthText } from '../../../events/time/period.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
 import { eachEpisode } from '../../../projections/history/episodes.ts';
@@ -396,6 +397,30 @@ t.test('a full disk, a restore and the end of a copied log are unknown', async (
   t.teardown(() => copy.close());
   t.same(periods(WEB, copy), [...known, '80- unknown log_ended']);
   for (const second of [20, 50, 65, 90]) t.match(await drift(second, copy), { state: 'unknown' });
+});
+
+t.test('a gap that a member claims afterwards hides no bypass from an audit', async (t) => {
+  for (const claim of [
+    (since: string) => event('log.stalled', ENTRY, { since }),
+    (since: string) => event('log.restored', ENTRY, { backup_created_at: since, position: 1 }),
+  ]) {
+    const { at, start, log, time } = createEntry(t);
+    await at(20, ...DOWN);
+    await at(30, ...UP);
+    await at(40, ...DOWN);
+    await at(60, claim(time(10)));
+    await start(60);
+    await at(60, ...FIRST_PASSES);
+    const bypassed = (id: string, since: number) =>
+      atOnce(
+        periodsOf(log, { services: [id], isAudit: true, since: momentOf(time(since), 0) }),
+      ).periods.flatMap(({ hidesBypass, from, until }) => (hidesBypass ? [[from, until]] : []));
+    const [first, second] = [[20, 30].map(time), [40, 60].map(time)];
+    t.strictSame(
+      [bypassed(WEB, 0), bypassed(WEB, 50), bypassed(PAYROLL, 0)],
+      [[first, second], [second], []],
+    );
+  }
 });
 
 t.test('a failed pass concerns the services that it names', async (t) => {

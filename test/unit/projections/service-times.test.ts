@@ -6,6 +6,7 @@ import {
   type Claim,
   claimOf,
   evidenceOf,
+  plaintextClaims,
   plaintextTimes,
   releasedTimes,
   serviceTimes,
@@ -37,6 +38,8 @@ const carried = (until = 100): Claim => ({
   traffic: 'encrypted',
   cause: '',
 });
+const readable: typeof serviceTimes = (roster, range, claims) =>
+  plaintextTimes(range, plaintextClaims(roster, range, claims));
 const told = (claims: readonly Claim[], word: (one: Claim) => string = ({ traffic }) => traffic) =>
   claims.map((one) => `${one.from / 1_000}-${one.until / 1_000} ${word(one)} ${one.cause}`.trim());
 
@@ -48,7 +51,7 @@ t.test('a part of a service does not hide the state of the rest', async (t) => {
     ...['0-20 encrypted', '20-30 plaintext exempt', '30-40 rejected exit_down', '40-50 plaintext exempt'],
     ...['50-85 encrypted', '85-90 plaintext exempt', '90-100 unknown no_record'],
   ]);
-  t.strictSame(told(plaintextTimes(ROSTER, ALL, claims), evidenceOf), [
+  t.strictSame(told(readable(ROSTER, ALL, claims), evidenceOf), [
     ...['10-20 possible no_route', '20-50 counted exempt', '50-85 possible no_route'],
     ...['85-95 counted exempt', '95-100 possible no_route'],
   ]);
@@ -85,9 +88,18 @@ for (const seed of seeds('1-20'))
       all.flatMap(({ from, until, cause }) =>
         Array.from({ length: (until - from) / 1_000 }, (_, at) => `${from / 1_000 + at} ${cause}`),
       );
-    for (const times of [serviceTimes, plaintextTimes])
+    for (const times of [serviceTimes, readable])
       t.strictSame(
         bySecond(cuts.slice(1).flatMap((until, at) => times(ROSTER, { from: cuts[at], until }, claims))),
         bySecond(times(ROSTER, ALL, claims)),
       );
   });
+
+t.test('a network without a route stays readable after its service has gone', async (t) => {
+  const roster = { ...ROSTER, services: [{ ...ROSTER.services[0], until: isoTime(40_000) }] };
+  const claims = [claim(LAPSES.noTunnel, 30, 50), claim(LAPSES.unrouted, 40, 100)];
+  t.strictSame(told(readable(roster, ALL, claims), evidenceOf), [
+    '30-40 possible tunnel_blocked',
+    '40-100 possible no_route',
+  ]);
+});
