@@ -85,6 +85,14 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const { may, must } = had(`unrouted ${service.name}`);
   const refused = without(may, through(must, may));
   const foreign = foreignAt(model, service, host).may;
+  // reject.md: a hub keeps the decrypted packets of a service with `reject` off its uplinks, even if its own service is bypassed.
+  const feeding = workloads.flatMap(({ services }) =>
+    services.filter(({ exits }) => exits.includes(service.entry)),
+  );
+  const kept =
+    host === service.entry
+      ? common(direct(service), union(...feeding.map((one) => model.rejects(one).may)))
+      : [];
   const failed = union(
     ...workloads.map((one) => model.resets(one)),
     long,
@@ -101,7 +109,10 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
       union(through(tampered(host), waits), host === service.entry ? common(starting, direct(service)) : []),
     ),
     dropped: ends(
-      through(union(tampered(host), foreign, plus(had(`filtered ${host}`).may, manual.RECONNECT)), waits),
+      through(
+        union(tampered(host), foreign, kept, plus(had(`filtered ${host}`).may, manual.RECONNECT)),
+        waits,
+      ),
     ),
     lingering: ends(plus(direct(service), DIRECT_CONNECTION_MS)),
     far_side: ends(plus(union(direct(service), ...reverse.map(direct)), DIRECT_CONNECTION_MS)),
@@ -242,7 +253,7 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
         after(without(silent.must, had(`replaced ${peer}`).may), manual.SILENCE),
         after(announced, manual.DETECTION),
       ),
-      may: union(away, forked),
+      may: union(away, forked, model.muted(host), model.muted(peer)),
     },
     [`peer.unreachable ${peer}`]: maybe(away, forked),
     [`peer.path_failed ${peer}`]: maybe(hurt, ...faultyLines),

@@ -2,9 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import type { JoinedHistory } from '../../cli/members/entry-history.ts';
+import { askFigures } from './ask-figures.ts';
 import { iso, spanOf } from './ask-past.ts';
 import { claimOf } from './ask-present.ts';
 import type { Cluster, Span } from './contract.ts';
+import type { Effect } from './effects.ts';
 import { HUB } from './plan.ts';
 import type { Bundle } from './record.ts';
 import { call } from './world.ts';
@@ -25,7 +27,12 @@ function fileIn(tar: Buffer, name: string): string {
   );
 }
 
-export async function askBundle(cluster: Cluster, life: Span, directory: string): Promise<Bundle> {
+export async function askBundle(
+  cluster: Cluster,
+  life: Span,
+  effects: readonly Effect[],
+  directory: string,
+): Promise<Bundle> {
   const file = `${directory}/audit.tar.gz`;
   const since = ['--since', iso(life.from)];
   const written = await cluster.arctic(HUB, 'audit', 'export', '--all', '--file', file, ...since);
@@ -62,6 +69,7 @@ export async function askBundle(cluster: Cluster, life: Span, directory: string)
       ...claimOf(one),
       ...spanOf(one.from, one.until),
     })),
+    figures: await askFigures(file, life, effects),
     report: fileIn(tar, 'report.csv'),
     measured: [...fileIn(tar, 'routes.csv').matchAll(/^"([\w-]+)"(?:,"[^"]*"){4},"\d+"/gm)].map(
       ([, name = '']) => name,

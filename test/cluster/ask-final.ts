@@ -3,6 +3,7 @@ import type { Answer } from '../../cli/answers.ts';
 import { askBundle } from './ask-bundle.ts';
 import { iso } from './ask-past.ts';
 import type { Cluster, Site, Span } from './contract.ts';
+import type { Effect } from './effects.ts';
 import { READING } from './manual.ts';
 import { endsOf, enteringAt, HUB, servicesOf, workloadsOf } from './plan.ts';
 import type { Audit, Final, Usage } from './record.ts';
@@ -92,7 +93,12 @@ async function scrapeAll(cluster: Cluster): Promise<Final['scraped']> {
 }
 
 /** Without a `directory` for the exports, no history is audited. */
-export async function askFinal(cluster: Cluster, life: Span, directory?: string): Promise<Final> {
+export async function askFinal(
+  cluster: Cluster,
+  life: Span,
+  effects: readonly Effect[],
+  directory?: string,
+): Promise<Final> {
   const rolesAt = async (site: Site) =>
     (await call<Answer<'GET /v1/peers'>>(cluster, site, 'GET', '/v1/peers')).peers.map(({ name, role }) => ({
       site,
@@ -104,6 +110,6 @@ export async function askFinal(cluster: Cluster, life: Span, directory?: string)
     directory === undefined ? [] : auditsOf(cluster, life.until, directory),
   ]);
   const roles = (await Promise.all(cluster.plan.sites.map(rolesAt))).flat();
-  const bundle = directory === undefined ? undefined : await askBundle(cluster, life, directory);
+  const bundle = directory === undefined ? undefined : await askBundle(cluster, life, effects, directory);
   return { usage, audits, ...(bundle && { bundle }), roles, scraped: await scrapeAll(cluster) };
 }

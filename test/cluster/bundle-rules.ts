@@ -62,6 +62,16 @@ export const BUNDLE_RULES: Rules = {
       }),
   ),
 
+  'the reports on adjacent ranges add up': ofBundle((_, { figures }) => {
+    const { whole = {}, parts = [] } = figures ?? {};
+    return [...new Set([whole, ...parts].flatMap(Object.keys))].flatMap((name) => {
+      const [all, each] = [whole[name] ?? 0, parts.map((one) => one[name] ?? 0)];
+      return each.reduce((sum, ms) => sum + ms, 0) === all
+        ? []
+        : `${name}: ${each.join(' + ')} is not ${all}`;
+    });
+  }),
+
   'the merged report calls no site cut off whose uplinks worked': ofBundle(({ plan, model }, { report }) =>
     [...report.matchAll(/"([\w-]+) was cut off from [^"]*? from (.{19}) UTC to (.{19}) UTC/g)].flatMap(
       ([text, site = '', from, until]) => {
@@ -70,7 +80,8 @@ export const BUNDLE_RULES: Rules = {
         const alone = common(
           ...plan.sites.filter((one) => one !== site).map((one) => model.offline(one).may),
         );
-        return plan.sites.includes(site) && touches(union(model.offline(site).may, alone), span)
+        return plan.sites.includes(site) &&
+          touches(union(model.offline(site).may, model.muted(site), alone), span)
           ? []
           : text.slice(1);
       },

@@ -7,6 +7,7 @@ import { createAsker, type Pace, shownAt } from './ask-present.ts';
 import { storiesThen } from './ask-story.ts';
 import type { Cluster, Copy, Site } from './contract.ts';
 import type { Effect } from './effects.ts';
+import { RECORD } from './manual.ts';
 import { modelOf, PLANES } from './model.ts';
 import { servicesOf } from './plan.ts';
 import type { Life } from './record.ts';
@@ -100,14 +101,16 @@ export async function observe<C extends Cluster>(
     ...(await askPast(cluster, span, journal.effects, moments)),
     stories: await storiesThen(cluster, journal.effects),
   };
-  const final = await askFinal(cluster, span, options.directory);
+  const final = await askFinal(cluster, span, journal.effects, options.directory);
   const witnessed = Object.fromEntries(plan.workloads.map((one) => [one.name, cluster.witnessed(one)]));
   const { effects, complaints } = journal;
   const life = { plan, began, ended: span.until, effects, complaints, witnessed, present, past, final };
   const { lastSeed } = options;
-  return lastSeed === undefined
-    ? life
-    : { ...life, afterwards: await askAfterwards(cluster, span, lastSeed) };
+  if (lastSeed === undefined) return life;
+  // The life may end before a new agent has recorded the lasting condition, which it then dates back.
+  if (effects.some(({ name }) => name.startsWith('lost ')))
+    await sleep(RECORD.settle + RECORD.confirm + RECORD.look - CALM_MS);
+  return { ...life, afterwards: await askAfterwards(cluster, span, lastSeed) };
 }
 
 /** Gives the breaches of each rule. */

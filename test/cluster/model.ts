@@ -79,12 +79,16 @@ function hostsOf(plan: Plan, had: Had) {
     const lossy = had(...linesOf(plan, site).map((line) => `lossy ${line}` as const));
     return plus(union(edges, lossy.may, had(`redeclared ${site}`).may), manual.PATH_SWITCH);
   });
+  /** behavior.md: if both data ports close, the engines hear nothing until they have moved to the API's port. */
+  const muted = memo((site: Site) =>
+    first(common(had(`no UDP ${site}`).may, had(`no carrier port ${site}`).may), manual.PATH_SWITCH),
+  );
   /** A restored host still asks its peers for lost events. behavior.md: its guard stays unchanged meanwhile. */
   const catchingUp = memo((host: Site) => {
     const waiting = union(...plan.sites.map((peer) => plus(apart(host, peer).may, manual.GOSSIP)));
     return plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
   });
-  return { catchingUp, absent, down, cut, offline, apart, switching };
+  return { catchingUp, absent, down, cut, offline, apart, switching, muted };
 }
 
 export type Model = ReturnType<typeof modelOf>;

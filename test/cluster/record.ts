@@ -111,7 +111,11 @@ export interface Bundle {
   /** The merged report, and the services in the table of routes that have measurements. */
   readonly report: string;
   readonly measured: readonly string[];
+  /** The milliseconds in the report on the whole life, and in those on adjacent parts of it, by the name of each figure. */
+  readonly figures?: { readonly whole: Figures; readonly parts: readonly Figures[] };
 }
+
+export type Figures = Readonly<Record<string, number>>;
 
 /** The state at the end. */
 export interface Final {
