@@ -1,0 +1,123 @@
+/** Three connected sites, with probes between their LANs and a capture at the provider. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Test } from 'tap';
+import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
+import { lanHostOf } from '../../../ops/lab/topology.ts';
+import type { Span } from '../../cluster/contract.ts';
+import { type Spans, union } from '../../cluster/spans.ts';
+import { applied } from '../scenes/barrier.ts';
+import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+
+export const SITES = ['hq', 'paris', 'rome'] as const;
+export type Site = (typeof SITES)[number];
+
+const LANS = { hq: '10.91.1', paris: '10.91.3', rome: '10.91.5' } as const;
+export const lanOf = (site: Site): string => `${LANS[site]}.0/24`;
+/** A gateway does not block a public network that has left its site. */
+export const publicNetwork = (third: number): string => `198.18.${third}.0/24`;
+/** Ten probes a second go to each address, so a pause of this length is a failure. */
+const MIN_PAUSE_MS = 1_000;
+
+const ECHO = `
+import socket, sys
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind((sys.argv[1], 7000))
+while True: s.sendto(*s.recvfrom(99))`;
+const PROBES = `
+import socket, sys, threading, time
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(('', 0))
+def listen():
+    while True: source = s.recvfrom(99)[1][0]; print(int(time.time() * 1000), source, flush=True)
+threading.Thread(target=listen).start()
+while True:
+    for address in sys.argv[1:]: s.sendto(b'probe', (address, 7000))
+    time.sleep(0.1)`;
+const CAPTURE = `
+import socket, time
+s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800))
+while True:
+    packet = s.recv(2000)
+    if packet[9] == 17 and packet.endswith(b'probe'):
+        print(int(time.time() * 1000), *map(socket.inet_ntoa, (packet[12:16], packet[16:20])), flush=True)`;
+
+/** Each line begins with its time. */
+const spansIn = (output: string, test: (line: string) => boolean): Spans =>
+  union(
+    output
+      .split('\n')
+      .filter(test)
+      .map((line) => ({ from: Number.parseInt(line, 10), until: Number.parseInt(line, 10) + MIN_PAUSE_MS })),
+  ).map(({ from, until }): Span => ({ from, until: until - MIN_PAUSE_MS + 1 }));
+
+export async function watchSites(t: Test, program: readonly string[] = arcticCommand()) {
+  const { lab, member, members } = await createCluster({
+    agents: SITES,
+    sites: true,
+    programOf: async () => program,
+  });
+  t.teardown(() => lab.destroy());
+  const memberOf = (site: Site) => member(SITES.indexOf(site));
+  const agents = new Map(SITES.map((site) => [site, memberOf(site).agent]));
+  const call = async (...request: Parameters<ReturnType<typeof callerOf>>) =>
+    JSON.parse((await eventually(request.join(' '), () => callerOf(member(0))(...request), 60_000)) || '{}');
+  const ids = new Map<Site, string>();
+  await applied(members);
+  for (const name of SITES) {
+    const site = { name, networks: [lanOf(name)], gateway_ids: [memberOf(name).identity.peer_id] };
+    ids.set(name, (await call('POST', '/v1/sites', site)).id);
+  }
+  await call('POST', '/v1/sites/connect', {});
+  await applied(members);
+
+  const python = (host: string, script: string, ...given: string[]) =>
+    lab.spawn(host, ['python3', '-Sc', script, ...given]);
+  for (const site of SITES) python(lanHostOf(SITES, site), ECHO, `${LANS[site]}.2`);
+  const probes = python(lanHostOf(SITES, 'hq'), PROBES, `${LANS.paris}.2`, `${LANS.rome}.2`);
+  const capture = python('core', CAPTURE);
+  /** The times in which a branch answered the head office. */
+  const answered = (site: Site) => spansIn(probes.output(), (line) => line.endsWith(` ${LANS[site]}.2`));
+  const filter = (...rules: string[]) =>
+    lab.exec('core', ['nft', '-f', '-'], {
+      input: `table ip cut\ndelete table ip cut\ntable ip cut { chain forward { type filter hook forward priority 0; ${rules.map((rule) => `${rule};`).join(' ')} }; }\n`,
+    });
+
+  return {
+    lab,
+    answered,
+    /** The times in which the provider could read the probes from a site's LAN to the addresses that begin so. */
+    readable: (from: Site, to: string) =>
+      spansIn(capture.output(), (line) => line.includes(` ${LANS[from]}.2 ${to}`)),
+    lanPrefixOf: (site: Site): string => `${LANS[site]}.`,
+    /** Routes this network to the host in a branch's LAN. From now on, every other site sends probes there. */
+    async use(branch: Site, cidr: string): Promise<void> {
+      const address = cidr.replace('.0/24', '.2');
+      await lab.exec(lanHostOf(SITES, branch), ['ip', 'address', 'add', address, 'dev', 'eth0']);
+      python(lanHostOf(SITES, branch), ECHO, address);
+      await lab.exec(branch, ['ip', 'route', 'add', cidr, 'via', `${LANS[branch]}.2`]);
+      for (const site of SITES.filter((one) => one !== branch))
+        python(lanHostOf(SITES, site), PROBES, address);
+    },
+    untilAnswered(site: Site) {
+      const now = Date.now();
+      return eventually(`${site} answers`, async () => (answered(site).at(-1)?.until ?? 0) > now, 60_000);
+    },
+    async setNetworks(site: Site, networks: readonly string[]): Promise<void> {
+      await call('PUT', `/v1/sites/${ids.get(site)}`, { networks });
+    },
+    cut(site: Site) {
+      const { ipv4 } = lab.host(site).address;
+      return filter(`ip saddr ${ipv4} drop`, `ip daddr ${ipv4} drop`);
+    },
+    mend: () => filter(),
+    /** A power cut also empties the runtime directory. */
+    async kill(site: Site, losesPower: boolean): Promise<void> {
+      agents.get(site)?.kill();
+      if (losesPower) rmSync(join(lab.host(site).directory, 'run'), { recursive: true, force: true });
+    },
+    start: async (site: Site) => void agents.set(site, await lab.startAgent(site, { program })),
+    arctic: (...argv: string[]) =>
+      lab.exec('hq', [...program, ...argv], {
+        env: { ...operatorEnvironment(lab.host('hq')), ARCTIC_TOKEN: member(0).token },
+      }),
+  };
+}
