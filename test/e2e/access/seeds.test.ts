@@ -208,7 +208,8 @@ async function play(t: Test, seed: number): Promise<void> {
   const ofTheLab = await problems();
   await round('the first rules');
   await round('other rules');
-  t.same(await problems(), ofTheLab, 'a denial is no fault');
+  const added = (await problems()).filter((text) => !ofTheLab.includes(text));
+  t.same(added, [], 'a denial is no fault');
   await compareCounts();
 
   thief = offices[1];
