@@ -54,6 +54,7 @@ export const FEATURES = {
   internetRoutes: { since: '1.11.0', title: "routes for the internet that except the sites' networks" },
   forwardRules: { since: '1.11.0', title: 'forward rules for carried TCP' },
   hubWithoutLan: { since: '1.11.0', title: 'a hub without networks' },
+  tunneledTcp: { since: '1.11.0', title: 'TCP through the tunnel' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

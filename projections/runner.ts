@@ -428,6 +428,7 @@ class Runner implements Projections {
         one.client_networks,
         one.site_id,
         one.is_active_gateway,
+        one.id === this.#local && one.forward_rules,
         one.site_id && supports(one.agent_version, 'internetRoutes'),
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);

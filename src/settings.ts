@@ -23,8 +23,8 @@ export interface Settings {
   /** Threads of the IP tunnel for each direction. */
   readonly tunnelThreads: number;
   readonly tproxyPort: number;
-  /** Connections at once that the TCP engine carries, entry and exit together. */
-  readonly tproxyConnections: number;
+  /** Connections at once that the TCP engine carries, entry and exit together; undefined: by the host's size. */
+  readonly tproxyConnections: number | undefined;
   /** Of them those of one service; undefined: three quarters. */
   readonly tproxyServiceConnections: number | undefined;
   /** Seconds after which a connection that nothing moves on is reset; 0 is never. */
@@ -235,7 +235,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     tunnelThreads: integer(env, 'TUNNEL_THREADS', 1, 1, 8),
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort,
-    tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 8_192, 1, 500_000),
+    tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyServiceConnections: integer(env, 'TPROXY_SERVICE_CONNECTIONS', 0, 0, 500_000) || undefined,
     tproxyIdleSeconds: integer(env, 'TPROXY_IDLE_SECONDS', 0, 0, 604_800),
     tproxyKeepaliveSeconds: integer(env, 'TPROXY_KEEPALIVE_SECONDS', 90, 0, 43_200),

@@ -236,6 +236,10 @@ export interface DesiredFirewall {
      * src/desired-state while the exit of one with `direct` is unreachable.
      */
     readonly rests?: true;
+    /** The mark of its tunnel, with `applies_forward_rules`. Set by src/desired-state. */
+    readonly tunnel?: number;
+    /** Its tunnel carries the connections that are signed with TCP-MD5 or TCP-AO. Set likewise. */
+    readonly tunnels_signed?: true;
   }[];
   /** Duplicate (source, destination) pairs are resolved already: a class of plain routes holds one route a pair. */
   readonly classes: readonly RouteClass[];
@@ -288,6 +292,10 @@ export interface DesiredTproxyService extends DesiredTreatment {
   readonly fully_transparent: boolean;
   /** Present with `keep_source`: the networks that the service may show to servers. An entry lists its own first. */
   readonly kept_sources?: readonly Cidr[];
+  /** Entry only: its tunnel carries the connections that the relay cannot take. Set by src/desired-state. */
+  readonly spills?: true;
+  /** Exit only: this host's forward chain decides on its connections. Set likewise. */
+  readonly filtered?: true;
   readonly bandwidth_limit_mbps: number;
 }
 
@@ -311,5 +319,7 @@ export interface DesiredIptun {
     })[];
     /** What its services would bring into the tunnel goes directly now; laid over the views as the same of a service is. */
     readonly rests?: true;
+    /** Its agent lacks the feature `tunneledTcp`. Set by src/desired-state. */
+    readonly takes_no_tcp?: true;
   }[];
 }

@@ -42,6 +42,7 @@ export function wireApi(
     takenNetworks,
     hub,
     guardFacts,
+    tunneledConnections,
     outcomes,
   }: Enforcement,
   { executor }: Decisions,
@@ -142,6 +143,7 @@ export function wireApi(
       takenNetworks,
       hub,
       guardFacts,
+      tunneledConnections,
       outcomes,
       kernelFacts,
       // Only `arctic doctor` can ask systemd whether the clock is kept.

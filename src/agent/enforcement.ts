@@ -13,6 +13,7 @@ import { createOutages } from '../engines/tproxy/outages.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
+import { createTunneledCounts } from '../host/tunneled-counts.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
 import { createRecovery } from '../outcomes/recovery.ts';
@@ -205,6 +206,7 @@ export function wireEnforcement(
         unrouted: guarded_exit ? inner.unrouted() : [],
       };
     },
+    tunneledConnections: createTunneledCounts(kernel.nft, () => desired.part('iptun')),
     networks: networks.current,
     interfaces: picture.interfaces,
     masquerades: masqueradeWatch.masquerades.current,

@@ -3,7 +3,7 @@ import type { PeerId } from '../../events/brand.ts';
 import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
-import { budgetsFor, threadsFor } from '../engines/tproxy/relay-options.ts';
+import { budgetsFor, spillingLimits, threadsFor } from '../engines/tproxy/relay-options.ts';
 import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Report } from '../paths/contract.ts';
@@ -27,7 +27,9 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
       carrierPort: settings.tproxyPort,
       threads: settings.relayThreads ?? threadsFor(usableCpus()),
       ...budgetsFor(usableMemory()),
-      mostFlows: settings.tproxyConnections,
+      ...(settings.tproxyConnections === undefined && settings.tproxyServiceConnections === undefined
+        ? spillingLimits(usableMemory())
+        : { mostFlows: settings.tproxyConnections ?? spillingLimits(usableMemory()).mostFlows }),
       ...(settings.tproxyServiceConnections === undefined
         ? {}
         : { mostServiceFlows: settings.tproxyServiceConnections }),
@@ -58,6 +60,7 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
   await handover.startEngine(engine);
 
   registerTunnelMetrics(registry, tunnel, (id) => views.peers.get(id as PeerId)?.name ?? '');
+  tunnel.onDevice(engine.setTunnelDevice);
   await undo.start('tunnel', tunnel);
 
   return { engine, tunnel, counts, pathReports };

@@ -158,7 +158,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           ),
           // The changes that follow the release of a kept guard are no drift.
           digest: () => (deps.keepsGuard() ? sha256(desired.digest('firewall')) : desired.digest('firewall')),
-          wakesOn: ['firewall', 'tproxy'],
+          wakesOn: ['firewall', 'tproxy', 'iptun', 'peers'],
           watches: ['nftables', 'rule', 'route', 'bridge', 'sysctl'],
         },
         {
@@ -168,6 +168,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               clock,
               engine: tunnel,
               routeTable: settings.routeTable,
+              trialQueue: engine.trialQueue,
               firewallOwner: settings.firewallOwner,
               desired: () => ({
                 iptun: desired.part('iptun'),

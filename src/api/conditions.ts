@@ -271,6 +271,7 @@ export function factsOf(context: ApiContext): Facts {
         ),
         bypassed: bypassed.get(service.id),
         full: traffic.services[service.id]?.full ?? null,
+        crowded: traffic.services[service.id]?.crowded,
         timeouts: traffic.services[service.id]?.timeouts,
         loop: traffic.services[service.id]?.loop,
         keptSource: keptSourceOf(service),

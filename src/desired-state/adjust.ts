@@ -12,6 +12,7 @@ import type {
 } from '../../projections/desired/contract.ts';
 import type { Detours } from './contract.ts';
 import type { KnownNetwork } from './inner-networks.ts';
+import { markOlder, markSpilling, withTunnels } from './tunneled-tcp.ts';
 
 export interface Circumstances {
   /** A suspended license stops every service and keeps its configuration. */
@@ -19,6 +20,8 @@ export interface Circumstances {
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
   readonly defaults?: DefaultRoutes | undefined;
+  /** The peers that lack the feature `tunneledTcp`. */
+  readonly older?: readonly PeerId[];
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -94,12 +97,15 @@ export const ADJUST: {
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
-  firewall(configured, { suspended, detours, inner, defaults }) {
+  firewall(configured, now) {
+    const { suspended, detours, inner, defaults } = now;
     const firewall = withDefaults(withInner(configured('firewall'), inner), defaults);
     if (suspended) return { ...firewall, guard_only: true };
+    const [{ entries }, iptun] = [configured('tproxy'), ADJUST.iptun(configured, now)];
+    const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);
     return {
       ...firewall,
-      services: firewall.services.map((service) =>
+      services: services.map((service) =>
         service.on_failure === 'direct' && detours.get(service.service_id)?.tcp.fault
           ? { ...service, rests: true }
           : service,
@@ -107,7 +113,8 @@ export const ADJUST: {
     };
   },
 
-  tproxy(configured, { suspended, detours }) {
+  tproxy(configured, now) {
+    const { suspended, detours } = now;
     if (suspended) return { entries: [], exits: [] };
     const { entries, exits } = configured('tproxy');
     const switched = entries.map((entry) => {
@@ -115,17 +122,22 @@ export const ADJUST: {
       if (peer_id === entry.peer_id) return entry;
       return { ...entry, peer_id, standby_peer_ids: exitsOfEntry(entry).filter((exit) => exit !== peer_id) };
     });
-    return { entries: switched, exits };
+    return {
+      entries: markSpilling(switched, ADJUST.iptun(configured, now)),
+      exits: configured('firewall').applies_forward_rules
+        ? exits.map((exit) => ({ ...exit, filtered: true }))
+        : exits,
+    };
   },
 
-  iptun(configured, { suspended, detours }) {
+  iptun(configured, { suspended, detours, older = [] }) {
     if (suspended) return { peers: [] };
     const inUse = new Map(
       configured('tproxy').entries.map((entry) => [entry.service_id, exitInUse(entry, 'tunnel', detours)]),
     );
     const bypassed = bypassedTunnels(configured, detours);
     return {
-      peers: configured('iptun').peers.map((peer) => ({
+      peers: markOlder(configured('iptun'), older).peers.map((peer) => ({
         ...peer,
         services: peer.services.map(({ standby: _, ...service }) =>
           (inUse.get(service.service_id) ?? peer.peer_id) === peer.peer_id

@@ -1,4 +1,6 @@
+import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
+import { supports } from '../../events/features.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
@@ -89,6 +91,18 @@ export function createDesired(deps: DesiredDeps): Desired {
   const covering = new CoveringRoutes();
   const routes = routesWork(deps, covering);
 
+  let older: readonly PeerId[] = [];
+  /** The same array until it changes. */
+  function olderPeers(): readonly PeerId[] {
+    const now = projections
+      .desired('iptun')
+      .peers.flatMap(({ peer_id }) =>
+        supports(projections.views.peers.get(peer_id)?.agent_version, 'tunneledTcp') ? [] : peer_id,
+      );
+    if (now.join() !== older.join()) older = now;
+    return older;
+  }
+
   /** A part without its routes, with its digest. A change of a route computes neither again. */
   function servicesOf<N extends DesiredName, Digest>(
     name: N,
@@ -97,6 +111,10 @@ export function createDesired(deps: DesiredDeps): Desired {
     const adjust = memoLast(
       (
         _configured: DesiredServices[N],
+        _tunnels: DesiredServices['iptun'] | undefined,
+        _entries: DesiredServices['tproxy'] | undefined,
+        _applies: boolean,
+        olderNow: readonly PeerId[],
         suspended: boolean,
         now: Detours,
         inner: readonly InnerNetwork[],
@@ -107,6 +125,7 @@ export function createDesired(deps: DesiredDeps): Desired {
           detours: now,
           inner,
           defaults,
+          older: olderNow,
         });
         return { part, digest: digestOf(part) };
       },
@@ -114,6 +133,10 @@ export function createDesired(deps: DesiredDeps): Desired {
     return () =>
       adjust(
         projections.desired(name),
+        name === 'interfaces' ? undefined : projections.desired('iptun'),
+        name === 'firewall' ? projections.desired('tproxy') : undefined,
+        projections.desired('firewall').applies_forward_rules === true,
+        olderPeers(),
         isClone?.current() || isSuspended(projections.views, clock.now()),
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,

@@ -135,6 +135,7 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       paths: supports(session.version, 'uplinks'),
       rests: supports(session.version, 'restingStandbys'),
       briefAcks: supports(session.version, 'briefAcks'),
+      spills: supports(session.version, 'tunneledTcp'),
       tunnelLinks: supports(session.version, 'tunnelLinks'),
     };
     carrierKeys.set(session, key);

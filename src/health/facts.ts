@@ -479,6 +479,8 @@ export interface ServiceFacts {
    * was. `limit` is null if the exit was full. Only the agent can tell.
    */
   readonly full?: { readonly limit: string | null; readonly agoMs: number } | null;
+  /** The last connection that took the tunnel, because a relay was near its limit. */
+  readonly crowded?: { readonly agoMs: number } | undefined;
   readonly timeouts?: DialTimeouts | undefined;
   readonly loop?: Loop | undefined;
   readonly lostDials?: LostDials | undefined;

@@ -3,7 +3,7 @@ import type { Cidr } from '../../events/brand.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { blockedAround } from '../../projections/sites/blocked.ts';
 import type { BlockedPackets, CountedPackets, SpoofedPackets } from '../health/facts.ts';
-import type { IpFamily, Nft, NftSet } from '../kernel/contract.ts';
+import type { IpFamily, Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
 import { spoofedMap } from '../rules/guard/arrivals.ts';
 import { blockedMap } from '../rules/guard/blocked-networks.ts';
@@ -12,12 +12,16 @@ import { FAMILIES } from '../rules/shared/select.ts';
 import { readSample } from '../rules/shared/tally.ts';
 
 /** The result gives the packets since the agent started, by the name that the caller gives each element. */
-function createTotals(nft: Pick<Nft, 'tallies'>, mapOf: (family: IpFamily) => NftSet) {
+export function createTotals(
+  nft: Pick<Nft, 'tallies'>,
+  mapOf: (family: IpFamily) => NftSet,
+  table: Pick<NftTable, 'family' | 'name'> = GUARD_TABLE,
+) {
   const totals = new Map<string, number>();
   let before = new Map<string, number>();
 
   return async (nameOf: (key: string, destination: string) => string) => {
-    const all = (await Promise.all(FAMILIES.map((family) => nft.tallies(GUARD_TABLE, mapOf(family))))).flat();
+    const all = (await Promise.all(FAMILIES.map((family) => nft.tallies(table, mapOf(family))))).flat();
     const samples = new Map<string, CountedPackets['sample']>();
     for (const { key, data = '', packets } of all) {
       const hex = readSample(data);
@@ -33,12 +37,15 @@ function createTotals(nft: Pick<Nft, 'tallies'>, mapOf: (family: IpFamily) => Nf
   };
 }
 
+export const interfaceOfKey = (key: string): string =>
+  Buffer.from(key, 'hex').toString().replaceAll('\0', '');
+
 export function createGuardCounts(nft: Pick<Nft, 'tallies'>) {
   const [readSpoofed, readBlocked] = [createTotals(nft, spoofedMap), createTotals(nft, blockedMap)];
   return {
     /** A row for each interface that has had such a packet. */
     async spoofed(): Promise<readonly SpoofedPackets[]> {
-      const totals = await readSpoofed((key) => Buffer.from(key, 'hex').toString().replaceAll('\0', ''));
+      const totals = await readSpoofed(interfaceOfKey);
       return [...totals].map(([name, counted]) => ({ interface: name, ...counted }));
     },
     /** A row for each of the networks. */

@@ -73,6 +73,8 @@ export interface IptunDeps {
   readonly routeTable?: number | undefined;
   /** Waits that many milliseconds. */
   readonly pause: (ms: number) => Promise<void>;
+  /** The packet queue of the relay's trial SYNs. */
+  readonly trialQueue?: number;
 }
 
 export interface ObservedIptun extends ObservedDevices {
@@ -164,6 +166,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       permits.exact,
       shapeOf(permits.classes),
       isCapturing(desired.firewall),
+      desired.firewall.applies_forward_rules,
       mss?.clamps,
       shapeOf(classes),
       carriesIpv6(desired),
@@ -171,7 +174,15 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       kept.own,
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
-      const template = tunnelTemplate(desired, owned ?? false, mss?.clamps, features, permits, kept);
+      const template = tunnelTemplate(
+        desired,
+        owned ?? false,
+        mss?.clamps,
+        features,
+        permits,
+        kept,
+        deps.trialQueue,
+      );
       compiled = { key, values, templates: template ? [template] : [] };
     }
     maps = new Map([

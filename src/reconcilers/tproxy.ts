@@ -175,6 +175,8 @@ const toService = (service: DesiredTproxyService): TproxyService => ({
   transport: service.transport_type,
   fullyTransparent: service.fully_transparent || service.kept_sources !== undefined,
   ...(service.kept_sources && { keptSources: service.kept_sources }),
+  ...(service.spills && { spills: true }),
+  ...(service.filtered && { filtered: true }),
   limitBitsPerSecond: Math.round(service.bandwidth_limit_mbps * 1e6),
   ...toTreatment(service),
 });
@@ -191,6 +193,8 @@ const describeService = (one: TproxyService): string =>
     `mark 0x${one.mark.toString(16)}`,
     one.standbyPeerIds ? `standby ${one.standbyPeerIds.join(' ')}` : '',
     one.fullyTransparent ? 'transparent' : '',
+    one.spills ? 'overflow to the tunnel' : '',
+    one.filtered ? 'forward rules' : '',
     one.keptSources ? `sources ${one.keptSources.join(' ') || 'none'}` : '',
     ...(one.masquerades ?? []).map(({ cidr, address }) => `${cidr} as ${address}`),
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',

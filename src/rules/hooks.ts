@@ -78,6 +78,7 @@ const HOOKS = {
   ],
   forward: [
     ['capture', 'undelivered', BEFORE_RAW, "with filtered bridges, drops the relay's packets while their routing rule is missing"],
+    ['capture', 'forwarded', BEHIND_FILTERS, "with forward rules, holds a client's SYN for the relay"],
     ['guard', 'forward', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
   ],
   output: [
@@ -87,7 +88,7 @@ const HOOKS = {
     ['capture', 'remember', PRIORITY - 2, 'remembers refusals on a kernel without a queue'],
     ['tunnel', 'clamp_output', BEHIND_DESTINATION_NAT, "applies the host's MSS clamps"],
     ['guard', 'access_own', LAST_NAT, "applies the access rules to this host's new flow", 'nat'],
-    ['capture', 'output', BEHIND_FILTERS, "captures this host's TCP", 'route'],
+    ['capture', 'output', BEHIND_FILTERS - 2, "captures this host's TCP, or leaves it to the tunnel", 'route'],
     ['tunnel', 'output', BEHIND_FILTERS, 'chooses the tunnel', 'route'],
     ['gap', 'output', BEHIND_FILTERS + 2, 'delivers open connections between two agents', 'route'],
     ['capture', 'agent', BEFORE_GUARD, "restores the mark of the agent's packets, and counts the exempt traffic that the guard will refuse"],

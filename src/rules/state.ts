@@ -36,8 +36,10 @@ const MARKS = {
   arrived: [0x41e0_0000, ['capture'], ['routing', 'relay']],
   /** The relay's verdict on a SYN that its destination has refused (`kRefusedMark`). */
   refused: [0x41a0_0000, ['relay'], ['capture']],
+  /** The relay's verdict on a SYN that it leaves to the tunnel (`kSpilledMark`), with the number of a crowded service. */
+  spilled: [0x41b0_0000, ['relay'], ['capture']],
   /** Of a packet: the tunnel that it enters. Of a connection: the tunnel that it came from. */
-  tunnel: [NUMBERED.tunnel, ['tunnel'], ['routing', 'tunnel', 'capture', 'guard', 'agent']],
+  tunnel: [NUMBERED.tunnel, ['tunnel', 'capture'], ['routing', 'tunnel', 'capture', 'guard', 'agent']],
   /** Of a connection: a route has led it into a tunnel. */
   entered: [0x4160_0000, ['tunnel'], ['capture', 'agent']],
   /** Of a connection: it goes directly, past a service. */
@@ -65,6 +67,8 @@ export const LOCAL_DELIVERY = { table: 4100, fwmark: MARK.service, fwmask: 0xffa
 
 /** Other programs rewrite connection marks, but no rule can clear a conntrack label. Operators number their labels from 0. */
 export const LABELS = {
+  /** A TCP connection that the tunnel carries in place of the relay. */
+  tunneled: [117, ['capture', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** A hub has led it from one tunnel into another, and would otherwise hide its client. */
   onward: [118, ['tunnel'], ['tunnel']],
   /** A program of this host has begun it, through a tunnel. */
@@ -109,6 +113,10 @@ export const TIMED_SETS = {
   refusals: ['capture', 10 * SECOND, 'remember', 'admit'],
   /** Captured SYNs that went directly before. A client pauses for up to 16 s between two SYNs while a server repeats its answer. */
   repeated_syns: ['capture', 20 * SECOND, 'repeated_syn syn_answered syn_passed', 'late_answer'],
+  /** The client, server and port of the SYNs that the relay has left to the tunnel. A client repeats its SYN within 3 s. */
+  spilled: ['capture', 4 * SECOND, 'note_spill', 'claimed output'],
+  /** The services whose relays are nearly full. */
+  crowded: ['capture', 4 * SECOND, 'note_spill', 'claimed output'],
   /** Counts of unencrypted packets. An element outlives several readings, so that its last packets are not lost. */
   clear: ['capture', 5 * SECOND, 'count_*', 'agent'],
 
@@ -132,6 +140,8 @@ export const TIMED_SETS = {
   unfinished: ['tunnel', 5 * SECOND, `${STRIKERS} probe_ip* withhold`, `agent ${STRIKERS} probe_ip*`],
   /** Counts of the packets whose source an exit has refused. */
   refused: ['tunnel', 5 * SECOND, 'check_source', 'agent'],
+  /** Counts of the TCP connections that each tunnel has opened for this site. */
+  tunneled: ['tunnel', 10 * MINUTE, 'only_tunneled', 'agent'],
   /** Addresses that a tunnel holds. Conntrack keeps no silent flow longer, except for TCP and SCTP. */
   held: ['tunnel', 15 * MINUTE, 'hold', 'zones'],
   /** The tunnel that holds each, and the other tunnels that use it. They outlast `held`, or a holder could become its own twin. */

@@ -136,6 +136,13 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       case 'ct 13':
       case 'ct 17':
         return isTracked ? connection[data.key] : undefined;
+      // The original source, of IPv4 and of IPv6.
+      case 'ct 19':
+      case 'ct 21':
+        return isTracked ? headers[1].subarray(...(isIpv6 ? [8, 24] : [12, 16])) : undefined;
+      // The priority.
+      case 'meta 2':
+        return word(0);
       // Transparent, and bound to any address.
       case 'socket 0':
       case 'socket 2':

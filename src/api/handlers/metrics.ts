@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { Counter, Gauge, Histogram } from 'prom-client';
-import type { ServiceId } from '../../../events/brand.ts';
+import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { OUTCOMES } from '../../../events/deviation.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { inSlices, nextSlice } from '../../../events/slices.ts';
@@ -215,6 +215,19 @@ export function metricEndpoints(app: App, context: ApiContext): void {
       this.reset();
       for (const { cidr, packets } of context.guardFacts().blocked ?? [])
         this.inc({ network: cidr }, packets);
+    },
+  });
+  new Counter({
+    name: 'arctic_tunnel_tcp_connections_total',
+    help: 'TCP connections that entered the tunnel to the peer at this host, and were not accelerated.',
+    labelNames: ['peer', 'name'],
+    registers,
+    async collect() {
+      // A failed reading leaves the last figures.
+      const counts = await context.tunneledConnections?.().catch(() => undefined);
+      if (counts === undefined) return;
+      this.reset();
+      for (const [peer, count] of counts) this.inc({ peer, name: views.peers.get(peer as PeerId)?.name ?? '' }, count);
     },
   });
   registerSilentSiteMetrics(context);

@@ -16,6 +16,7 @@ export const DUMMY_ADDRESS = '192.0.0.8/32';
 const SCOPE_HOST = 254;
 
 export interface HeldDevice {
+  readonly peerId: string;
   readonly name: string;
   readonly index: number;
   readonly fd: number;
@@ -70,7 +71,7 @@ export async function openDevice(
     const udpFrames = systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name) === 1;
     const index = systemCall('if_nametoindex', addon.interfaceIndex(wanted.name), wanted.name);
     await setUpDevice(rt, index, wanted);
-    return { name: wanted.name, index, fd, queues, token: wanted.token, udpFrames };
+    return { peerId: wanted.peerId, name: wanted.name, index, fd, queues, token: wanted.token, udpFrames };
   } catch (error) {
     closeDevice(addon, { fd, queues });
     throw error;

@@ -88,6 +88,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let behind = false;
   let bell = -1;
   let subscriptions: (() => void)[] = [];
+  let tellDevice: Parameters<TunnelEngine['onDevice']>[0] = () => {};
   let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
   let turn: Promise<unknown> = Promise.resolve();
@@ -257,6 +258,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const { device } = state;
     if (device === undefined) return;
     state.device = undefined;
+    tellDevice(device.peerId);
     // The threads hold the queue a moment longer; deleting the device ends it at once.
     closeDevice(addon, device);
     await rt.deleteLink(device.index);
@@ -276,6 +278,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       }
     if (device !== undefined) {
       state.device = undefined;
+      tellDevice(device.peerId);
       closeDevice(addon, device);
       if (present.has(device.index)) await rt.deleteLink(device.index);
     }
@@ -287,6 +290,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       token: tokens,
       threads,
     });
+    tellDevice(wanted.peerId, state.device.fd);
   }
 
   /** The port and the threads come with the first peer: a host without tunnels has neither. */
@@ -405,6 +409,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       hurry();
     },
 
+    onDevice(listener) {
+      tellDevice = listener;
+    },
     onLinks(given) {
       links = given;
     },

@@ -31,6 +31,10 @@ export interface TproxyService extends Treatment {
   readonly transport: TransportSetting;
   /** The exit dials from the client's address. */
   readonly fullyTransparent: boolean;
+  /** Entry only: the tunnel carries the connections that the relay cannot take. */
+  readonly spills?: true;
+  /** Exit only: this host's forward chain decides on each connection. */
+  readonly filtered?: true;
   /** It does so only for clients in these networks, and refuses the others. */
   readonly keptSources?: readonly string[];
   /** Entry only. */
@@ -215,6 +219,8 @@ export interface CarrierSession {
   readonly rests?: boolean;
   /** The peer's agent has the feature `briefAcks`. */
   readonly briefAcks?: boolean;
+  /** The peer's agent has the feature `tunneledTcp`. */
+  readonly spills?: boolean;
   /** The peer's agent has the feature `tunnelLinks`. */
   readonly tunnelLinks?: boolean;
 }
@@ -336,6 +342,8 @@ export interface TproxyStats {
         readonly exit: FlowCounters & { readonly detail?: FlowDetail };
         /** The last connection that a limit turned away: which (null for any limit of the exit), and how long ago. */
         readonly full?: { readonly limit: string | null; readonly agoMs: number };
+        /** The last connection that took the tunnel, because a relay was near its limit. */
+        readonly crowded?: { readonly agoMs: number };
         readonly timeouts?: DialTimeouts;
         readonly loop?: Loop;
         readonly lostDials?: LostDials;
@@ -467,6 +475,10 @@ export interface TproxyEngine {
   onProved(receive: (address: string) => void): void;
   /** Dials a link for the tunnel, if this host's dials on that path work. */
   dialTunnelLink(peerId: string, path: number): void;
+  /** The descriptor of a peer's tunnel device, for trial SYNs. Call it without one before the descriptor is closed. */
+  setTunnelDevice(peerId: string, fd?: number): void;
+  /** The packet queue in which trial SYNs end. */
+  readonly trialQueue: number;
   /** Sets the one set of listeners. Without them the tunnel's links are closed. */
   onLinks(listeners: LinkListeners): void;
   /** Port of the local transparent listener that the firewall names in `tproxy to`. */

@@ -118,6 +118,7 @@ export function createTproxyEngine(
   /** Of a relay that has ended. */
   let lastUsage: UsageRow[] = [];
   let listenPort = chosen.listenPort;
+  const trialQueue = (): number => listenPort ^ 1;
   let unsubscribe: () => void = () => undefined;
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
   let receiveProved = (_address: string): void => {};
@@ -199,6 +200,7 @@ export function createTproxyEngine(
       paths,
       rests,
       briefAcks: session.briefAcks === true,
+      spills: session.spills === true,
     });
   }
 
@@ -277,8 +279,14 @@ export function createTproxyEngine(
     }
   }
 
-  function handQueue(): void {
+  function handQueues(started: number): void {
     const fd = relay.relayBindQueue(listenPort);
+    const trials = fd < 0 ? 0 : relay.relayListenTrials(started, trialQueue());
+    if (trials < 0)
+      logger.warn(
+        { queue: trialQueue(), error: errnoName(-trials) },
+        'cannot bind the packet queue, so with --forward-rules apply the tunnel carries all TCP of peers; free that queue number',
+      );
     holdsSyns = fd >= 0;
     if (holdsSyns) command({ kind: 'listenSyns', fd, queue: listenPort });
     else
@@ -366,7 +374,7 @@ export function createTproxyEngine(
       selection.start();
       pathKinds.start();
       listenPort = captured[0]?.port ?? chosen.listenPort;
-      handQueue();
+      handQueues(slot);
       handListeners(carriers, false);
       handListeners(captured, true);
     },
@@ -461,6 +469,12 @@ export function createTproxyEngine(
       receiveProved = receive;
     },
     dialTunnelLink: (peerId, number) => command({ kind: 'dialTunnel', peerId, number }),
+    setTunnelDevice(peerId, fd = -1) {
+      if (slot !== undefined) relay.relaySetDevice(slot, peerId, fd);
+    },
+    get trialQueue() {
+      return trialQueue();
+    },
     onLinks(listeners) {
       links = listeners;
     },

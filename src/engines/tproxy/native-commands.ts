@@ -26,6 +26,7 @@ interface Commands {
     paths: boolean;
     rests: boolean;
     briefAcks: boolean;
+    spills: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };
@@ -63,6 +64,8 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
   const treatment = {
     trafficClass: CLASS_NUMBER[service.trafficClass ?? 'normal'],
     avoidsStandby: service.avoidsStandby === true,
+    hasTunnel: service.spills === true,
+    filtered: service.filtered === true,
   };
   return { ...ends, ...treatment, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
 }

@@ -24,6 +24,7 @@ interface Events {
   found: Service;
   full: Service & { limit: string };
   'exit-full': Service & Peer;
+  crowded: Service;
   timeout: Service & { destination: string };
   'dial-failed': Service & { flow: Failures['flow']; error: number; inRow: number; waitedMs: number };
   broken: Service & { flow: Failures['flow']; reason: string };
@@ -84,6 +85,8 @@ function lineOf(event: RelayEvent): Line | undefined {
       return warn(event.client, 'connection refused: no service captured it');
     case 'full':
       return warn(event.limit, 'connection refused: a limit is reached');
+    case 'crowded':
+      return warn(event.service, 'new connections take the tunnel: a relay is near its limit');
     case 'exit-full':
       return warn(event.peer, 'connection refused: the exit is full');
     case 'timeout':

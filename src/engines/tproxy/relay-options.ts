@@ -40,6 +40,17 @@ export const budgetsFor = (memory: number) => ({
   resumeBudget: Math.min(Math.floor(memory / 16), 2 ** 30),
 });
 
+/** The links to a peer need a port each, and Linux has 28,232 ephemeral ones by default. */
+const PORTS = 28_000;
+
+/** The limits on a host whose operator has set none. The relay also observes the limit of open files. */
+export function spillingLimits(memory: number) {
+  // A busy flow has about 64 KiB in its two sockets.
+  const mostFlows = Math.min(Math.max(Math.floor(memory / 2 ** 16), 8_192), 2 * PORTS);
+  const ofOne = Math.min(Math.ceil(mostFlows * 0.75), PORTS);
+  return { mostFlows, mostServiceFlows: ofOne, mostPeerFlows: ofOne, refuses: false };
+}
+
 const limitsFor = (mostFlows: number) => ({
   ...budgetsFor(totalmem()),
   /** Flows at once, entry and exit together; each takes two descriptors. */
@@ -48,6 +59,8 @@ const limitsFor = (mostFlows: number) => ({
   mostServiceFlows: Math.ceil(mostFlows * 0.75),
   /** Flows that one peer may have at this exit. */
   mostPeerFlows: Math.ceil(mostFlows * 0.75),
+  /** Flows beyond these limits are refused. Otherwise the tunnel carries the new ones from half of a limit on. */
+  refuses: true,
   /** Time after which a flow that nothing moves on is reset. 0: never. */
   flowIdleTimeout: 0,
   /** Time after which a client or server that answers nothing, not even probes, is reset. 0: no probes. */

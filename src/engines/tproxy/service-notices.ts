@@ -14,6 +14,8 @@ type Dated<Fields> = Fields & { readonly at: number };
 interface Notices {
   /** The last connection for which there was no room. */
   full?: Dated<{ limit: string | null }>;
+  /** The last connection that took the tunnel for lack of room. */
+  crowded?: { readonly at: number };
   /** The last dial that timed out. */
   timeout?: Dated<{ destination: string }>;
   loop?: Dated<{ kind: string; destination: string }>;
@@ -56,6 +58,7 @@ export function createServiceNotices(
       if (event.kind === 'client') note(event.service, { firstClient: event.address });
       else if (event.kind === 'full') note(event.service, { full: { limit: event.limit, at } });
       else if (event.kind === 'exit-full') note(event.service, { full: { limit: null, at } });
+      else if (event.kind === 'crowded') note(event.service, { crowded: { at } });
       else if (event.kind === 'timeout')
         note(event.service, { timeout: { destination: event.destination, at } });
       // A peer may name any service.
@@ -65,7 +68,7 @@ export function createServiceNotices(
         note(event.service, { loop: { kind: event.loop, destination: event.destination, at } });
     },
     addTo(stats, { serviceId, fullyTransparent, keptSources }) {
-      const { full, timeout, loop, refused, firstClient } = services.get(serviceId) ?? {};
+      const { full, crowded, timeout, loop, refused, firstClient } = services.get(serviceId) ?? {};
       const { unanswered = 0, openMs = 0 } = stats.entry.detail ?? stats.exit.detail ?? {};
       const lost = lostDialsOf(serviceId, keptSources !== undefined);
       const isFirstTry = openMs === 0 && unanswered > 0 && (fullyTransparent || unanswered <= FIRST_TRIES);
@@ -85,6 +88,7 @@ export function createServiceNotices(
         ...(lost?.timedOut === false && { lostDials: lost }),
         ...(firstClient && { firstClient }),
         ...(full && { full: aged(full) }),
+        ...(crowded && { crowded: aged(crowded) }),
       };
     },
   };

@@ -37,6 +37,26 @@ export const CONNECTION_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
+    code: 'connections-not-accelerated',
+    severity: 'warning',
+    area: 'services',
+    summary:
+      'A host on the path of a service is near its connection limit, so new TCP connections take the tunnel. They are encrypted, but not accelerated.',
+    detect: ofServicesWith(
+      'full',
+      ({ id, name, crowded }) =>
+        isRecent(crowded) && {
+          text: `service ${name} sent new TCP connections through the tunnel ${ago(crowded)}, because this host, a hub or the exit is near its connection limit. They are encrypted, but not accelerated.`,
+          steps: [
+            asOperator('List the accelerated connections.', `arctic services flows ${id}`),
+            step(
+              'To accelerate more connections, give that host more memory or a higher LimitNOFILE in the systemd unit.',
+            ),
+          ],
+        },
+    ),
+  },
+  {
     code: 'service-dials-time-out',
     severity: 'warning',
     area: 'services',

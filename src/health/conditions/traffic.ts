@@ -126,13 +126,13 @@ export const TRAFFIC_CONDITIONS: readonly Condition[] = [
     code: 'traffic-exempt',
     severity: 'info',
     summary:
-      'Some connections match a route but are sent unencrypted. Arctic cannot carry them, because they match a DNAT or notrack rule, or because they use TCP-MD5 or TCP-AO.',
+      'Some connections match a route but are sent unencrypted. Arctic cannot carry them, because they match a DNAT or notrack rule, or because they use TCP-MD5 or TCP-AO over a service without `--keep-source`.',
     symptoms: ['Traffic goes past a service'],
     ...ofOutcome('exempt', () => ({
       steps: [
         step(
           'The agent cannot carry connections that match a DNAT or notrack rule, or that use TCP-MD5 or ' +
-            'TCP-AO. Exclude those connections from the Arctic route, or change the firewall rule so that it ' +
+            'TCP-AO without --keep-source. Exclude those connections from the Arctic route, or change the firewall rule so that it ' +
             'no longer matches them.',
         ),
       ],

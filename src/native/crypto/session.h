@@ -22,6 +22,8 @@ struct Session {
   bool rests = false;
   // The peer knows KCP's brief acknowledgement (kcp/datagram.h).
   bool brief_acks = false;
+  // The peer leaves to the tunnel the connections that its relay cannot take.
+  bool spills = false;
   bool retired = false;
   ~Session();
 

@@ -9,6 +9,10 @@ export interface RelayAddon {
   relayStart(threads: number, atlas?: LineAtlas): number;
   /** Binds a packet queue of the kernel (NFQUEUE); answers its descriptor. */
   relayBindQueue(number: number): number;
+  /** Binds the queue that shows which trial SYNs have passed this host's firewall. */
+  relayListenTrials(slot: number, queue: number): number;
+  /** Names the descriptor of a peer's tunnel device, or -1 before it is closed. */
+  relaySetDevice(slot: number, peerId: string, fd: number): number;
   /** Readable when there are events. Owned by the relay: poll it, do not close it. */
   relayEventFd(slot: number): number;
   /** One `RelayCommand` of src/engines/tproxy. Throws TypeError for a malformed one. */

@@ -5,7 +5,7 @@
 #include "../atlas_handle.h"
 #include "../slots.h"
 #include "core/parcel.h"
-#include "ends/syn_queue.h"
+#include "ends/trials.h"
 #include "read_command.h"
 #include "relay.h"
 
@@ -84,6 +84,19 @@ std::string ClientOf(int slot, int fd, Bytes sockaddr) {
   return relay ? relay->ClientOf(fd, destination).text() : "null";
 }
 
+int ListenTrials(int slot, uint16_t queue) {
+  const auto relay = Relays::Find(slot);
+  const int fd = relay ? SynQueue::Bind(queue) : -EBADF;
+  if (fd >= 0) relay->trials().Listen(fd, queue);
+  return std::min(fd, 0);
+}
+
+int SetDevice(int slot, std::string peer, int fd) {
+  const auto relay = Relays::Find(slot);
+  if (relay) relay->trials().SetDevice(peer, fd);
+  return relay ? 0 : -EBADF;
+}
+
 int HandOver(int slot) {
   const auto relay = Relays::Find(slot);
   return relay ? relay->HandOver() : -EBADF;
@@ -113,6 +126,8 @@ NAPI_MODULE_INIT() {
   Export(env, exports, "relayCommand", Post);
   Export(env, exports, "relayStop", Relays::Close);
   Export<SynQueue::Bind>(env, exports, "relayBindQueue");
+  Export<ListenTrials>(env, exports, "relayListenTrials");
+  Export<SetDevice>(env, exports, "relaySetDevice");
   Export<EventFd>(env, exports, "relayEventFd");
   Export<TakeEvents>(env, exports, "relayEvents");
   Export<Stats>(env, exports, "relayStats");

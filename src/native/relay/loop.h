@@ -77,7 +77,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Lines lines_;
   Entry entry_{thread_, directory_, shared_.capacity, flows_, pool_, spreader_, lines_, shared_.mail, own_host_, shared_.destinations,
                shared_.junction};
-  Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction};
+  Exit exit_{thread_, directory_, shared_.capacity, links_, flows_, own_host_, shared_.dialed, shared_.junction, shared_.trials};
   Callbacks callbacks_{thread_, directory_, links_, pool_, lines_, shared_.mail};
   Caller caller_{thread_, directory_, shared_.capacity, links_, lines_, pool_};
   Liveness liveness_{thread_, links_, flows_, congestion_, shared_.mail};

@@ -74,7 +74,7 @@ inline void Read(Fields& in, Limits& to) {
     ("mostFlows", to.most_flows)("mostServiceFlows", to.most_service_flows)("mostPeerFlows", to.most_peer_flows)
     ("flowIdleTimeout", to.flow_idle_timeout)("keepalive", to.keepalive)("mostHandshakes", to.most_handshakes)
     ("mostSourceHandshakes", to.most_source_handshakes)("socketBudget", to.socket_budget)("resumeTimeout", to.resume_timeout)
-    ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", aegis);
+    ("resumeBudget", to.resume_budget)("ownMark", to.own_mark)("aegis", aegis)("refuses", to.refuses);
   to.suite = FastestSuite(aegis);
 }
 // clang-format on
@@ -105,6 +105,7 @@ inline void Read(Fields& in, Masquerade& to) {
 inline void Read(Fields& in, Service& to) {
   in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
   in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
+  in("hasTunnel", to.has_tunnel)("filtered", to.filtered);
   uint8_t traffic_class = 0;
   in("avoidsStandby", to.avoids_standby)("trafficClass", traffic_class).Require("trafficClass", traffic_class < line::kClasses);
   to.traffic_class = static_cast<line::Class>(traffic_class);
@@ -165,7 +166,8 @@ inline void Read(Fields& in, SetAccess& to) {
 
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
-  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests)("briefAcks", to.brief_acks);
+  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests)("briefAcks", to.brief_acks)("spills",
+                                                                                                                   to.spills);
 }
 
 inline void Read(Fields& in, SetPath& to) {

@@ -21,6 +21,8 @@ Relay::Relay(size_t threads, std::shared_ptr<line::Atlas> atlas) : shared_(std::
 
 Relay::~Relay() { Stop(); }
 
+Trials& Relay::trials() { return shared_->trials; }
+
 Counters& Relay::counters() { return shared_->counters; }
 
 Json Relay::Stats() { return counters().Stats(MonotonicUs()); }

@@ -16,6 +16,7 @@ class Loop;
 struct Shared;
 class Inheritance;
 class ParcelWriter;
+class Trials;
 
 class Relay {
  public:
@@ -44,6 +45,7 @@ class Relay {
   // The `ServiceClient` for which the exit has dialed this accepted connection, or null.
   Json ClientOf(int fd, const sockaddr_storage& destination);
   Counters& counters();
+  Trials& trials();
   Json Stats();
   Events& events();
 

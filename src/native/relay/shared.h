@@ -7,6 +7,7 @@
 #include "ends/admission.h"
 #include "ends/dials.h"
 #include "ends/junction.h"
+#include "ends/trials.h"
 
 namespace arctic::relay {
 
@@ -25,6 +26,7 @@ struct Shared {
   Destinations destinations;
   Dials dialed;
   Junction junction;
+  Trials trials;
   // Bytes that wait in the sockets of links and flows for a slow line or reader.
   std::atomic<uint64_t> waiting{0};
 };

@@ -30,8 +30,9 @@ function openingOf(
 ): Opening | undefined {
   const { source, destination, labels, mark } = flow;
   const has = (label: number): boolean => labels.includes(label);
-  if (flow.protocol === IPPROTO_TCP && OF_RELAY.some(has) && !has(LABEL.direct)) return undefined;
-  const peer = flow.protocol === IPPROTO_TCP ? undefined : access.peers.find((one) => one.mark === mark);
+  const mayBeRelayed = flow.protocol === IPPROTO_TCP && !has(LABEL.tunneled);
+  if (mayBeRelayed && OF_RELAY.some(has) && !has(LABEL.direct)) return undefined;
+  const peer = mayBeRelayed ? undefined : access.peers.find((one) => one.mark === mark);
   if (peer) return { ...senderBehind(access, peer, source), destination, traffic: flow };
   // Another program has overwritten the mark that names its tunnel.
   if (has(LABEL.opener)) return { source, destination, traffic: flow };

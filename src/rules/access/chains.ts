@@ -36,6 +36,7 @@ import {
   fromAgent,
   fromAgentSocket,
   ifSigned,
+  isHandedOver,
   peekInterface,
   staysOnLink,
 } from '../shared/packets.ts';
@@ -218,6 +219,7 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
       ...hooked('guard', 'access_own'),
       rules: [
         rule('sockets of the agent', ...fromAgent, accept),
+        rule("the copy of a client's SYN", ...isHandedOver, accept),
         rule('sockets of the agent, with another mark', ...fromAgentSocket, accept),
         related,
         ...ifWithdrawn(refuse),

@@ -63,16 +63,15 @@ function loadEnds(family: Family, from: 'client' | 'server'): readonly NftExpres
 /** Ends the work on a SYN in input. */
 export const admit: readonly NftExpression[] = [...matchSyn('=='), goTo('admit')];
 
+/** A firewall that restores marks from conntrack then gives the replies the mark that they have anyway. */
+export const noteService: NftRule = {
+  comment: 'note the service for a SYN cookie',
+  expressions: [...captured, loadCt('mark'), compare('==', hostWord(0)), loadMeta('mark'), storeCtMark()],
+};
+
 const admitChain = (decide: readonly NftRule[]): NftChain => ({
   name: 'admit',
-  rules: [
-    {
-      // A firewall that restores marks from conntrack then gives the replies the mark that they have anyway.
-      comment: 'note the service for a SYN cookie',
-      expressions: [...captured, loadCt('mark'), compare('==', hostWord(0)), loadMeta('mark'), storeCtMark()],
-    },
-    ...decide,
-  ],
+  rules: [noteService, ...decide],
 });
 
 /** The engine marks the RST with which it passes a refusal on. */

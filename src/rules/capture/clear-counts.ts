@@ -48,6 +48,7 @@ import {
   onLinkOnly,
   peekInterface,
   sentByThisHost,
+  tunneled,
 } from '../shared/packets.ts';
 import {
   type ClassHead,
@@ -227,6 +228,7 @@ const sortChains: readonly NftChain[] = [
   {
     name: 'leaving_tcp',
     rules: [
+      { comment: 'it has left its tunnel', expressions: [...tunneled, verdict('return')] },
       { comment: 'an open connection', expressions: [...matchSyn('!='), goTo('leaving_open')] },
       ...ifSigned(count('exempt')),
     ],
@@ -253,13 +255,12 @@ const refusedRedirection = (then: NftExpression): NftRule => ({
 /** The guard refuses exempt traffic of a service with `reject` before it gets to postrouting, so these rules count it earlier. */
 export const countRefused = {
   arriving: [refusedRedirection(jumpTo('count_refused'))],
-  arrivingSyn: ifSigned(jumpTo('count_refused')),
+  signed: [{ comment: 'count it', expressions: [jumpTo('count_refused')] }],
   sent: [
     { comment: 'an open connection', expressions: [...tcp, ...matchSyn('!='), accept] },
     notRefusedShortcut,
     { comment: 'sockets of the agent', expressions: [...fromAgentSocket, accept] },
     ...onLinkOnly,
-    ...ifSigned(count('refused')),
     refusedRedirection(count('refused')),
     { comment: 'not tracked', expressions: [...matchCtState('untracked'), count('refused')] },
   ],

@@ -18,7 +18,6 @@ import {
   carried,
   fromAgentSocket,
   hasSocket,
-  ifSigned,
   isReply,
   markSent,
   matchAccepted,
@@ -31,12 +30,14 @@ import {
   onlySyn,
   onlyTcp,
   redirected,
+  tunneled,
 } from '../shared/packets.ts';
 import { byFamily } from '../shared/select.ts';
 import { isOurs } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
 import { noteRepeatedSyn } from './late-answers.ts';
 import { linkShortcut, sentShortcuts } from './shortcuts.ts';
+import { ifSignedSyn, spillOwnRepeat, spillRules } from './spill.ts';
 
 const hasOwnMark = matchMark(MARK.arrived, MARK.ownMask);
 
@@ -86,6 +87,7 @@ export const openInOutput = (transparentExit: boolean, more: readonly NftRule[] 
     ],
   },
   ...more,
+  { comment: 'the tunnel carries it', expressions: [...tunneled, accept] },
   ...(transparentExit ? [...transparentDials, ...answersFromThisHost] : []),
   {
     comment: 'replies of the engine without a full socket',
@@ -107,16 +109,21 @@ export const openInOutput = (transparentExit: boolean, more: readonly NftRule[] 
   { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
 ];
 
-export const outputChain = (ipv4Only: boolean, transparentExit: boolean): NftChain => ({
+export const outputChain = (
+  ipv4Only: boolean,
+  transparentExit: boolean,
+  copies: readonly NftRule[],
+): NftChain => ({
   ...hooked('capture', 'output'),
   rules: [
     linkShortcut,
-    ...openInOutput(transparentExit, [...sentShortcuts, noteOwnSyn]),
+    ...openInOutput(transparentExit, [...sentShortcuts, ...copies, noteOwnSyn, ...spillOwnRepeat]),
     onlySyn,
     ...notDelivered(ipv4Only),
-    ...ifSigned(accept),
+    ...ifSignedSyn,
     redirected,
     ...newByFamily,
+    ...spillRules,
     { comment: 'a repeated SYN', expressions: [...matchKind(MARK.service), ...noteRepeatedSyn] },
     { comment: 'carried', expressions: [...matchKind(MARK.service), ...setCtLabel(LABEL.carried)] },
     {

@@ -24,7 +24,7 @@ export const arrivingShortcuts = (divert: readonly NftExpression[]): readonly Nf
     ...matchCtLabel([LABEL.carried, LABEL.opener]),
     ...segment,
     ...notRedirected,
-    ...matchCtLabel(LABEL.direct, false),
+    ...matchCtLabel([LABEL.direct, LABEL.tunneled], false),
     ...ctKindIsNot(MARK.passed),
     loadSocket('transparent'),
     compare('==', '01'),

@@ -36,7 +36,6 @@ import {
   dropReturned,
   INTERFACES,
   ifResting,
-  ifSigned,
   interfacesMap,
   isOriginal,
   isReply,
@@ -53,6 +52,7 @@ import {
   redirected,
   restingSet,
   taken,
+  tunneled,
   unmark,
 } from '../shared/packets.ts';
 import {
@@ -64,6 +64,7 @@ import {
   selectChains,
   type View,
 } from '../shared/select.ts';
+import { outOfTunnel } from '../shared/shortcuts.ts';
 import type { SecondLook } from '../shared/table-frame.ts';
 import type { Steering } from '../shared/unrouted.ts';
 import { LABEL, MARK } from '../state.ts';
@@ -75,6 +76,7 @@ import {
   restoreServiceRules,
 } from './admission.ts';
 import { compileClearCounts, countRefused } from './clear-counts.ts';
+import { acceptCopy, compileForwarded, noteCopy, routeToTunnel } from './forwarded.ts';
 import {
   dropAnsweredSyn,
   dropStaleAttempt,
@@ -84,6 +86,7 @@ import {
 } from './late-answers.ts';
 import { agentChains, outputChain } from './output.ts';
 import { arrivingShortcuts, filteredShortcuts } from './shortcuts.ts';
+import { compileSpill, ifSignedSyn, noteSpill, spillRules } from './spill.ts';
 import { earlyAnswersChain, stampSyn } from './stamp.ts';
 
 /**
@@ -97,6 +100,7 @@ import { earlyAnswersChain, stampSyn } from './stamp.ts';
  *               are neither captured nor looked up in the local-delivery table, and still name the service. What came in by
  *               the interface of a service gets the arrived mark, for the `ip rule` that has its replies leave by it. Others'
  *               marks end here. Last of all, a captured SYN waits for its destination (admission.ts).
+ *   forward     with `--forward-rules apply`, a client's SYN waits here instead, and reaches input over `lo` (forwarded.ts).
  *   output      a SYN of the host's own that a route claims -> service mark -> rerouted to `lo`, where prerouting meets it.
  *               Its conntrack entry keeps the mark for the packets that follow. A transparent exit's own connections to servers
  *               on its host keep the divert mark there, so that the answers find the engine's socket.
@@ -156,8 +160,19 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   const hasGuard = services.some(({ on_failure }) => on_failure === 'reject');
   const admission = compileAdmission(options.queue, options.listenPort);
   const counts = compileClearCounts(classes, hasInterfaces);
-  const { labels = true } = options;
+  const { labels = true, queue, listenPort } = options;
+  const applies = desired.applies_forward_rules === true;
+  const spill = compileSpill(
+    marksOf(services.filter((service) => service.tunnels_signed)),
+    hasGuard ? countRefused.signed : [],
+  );
+  const [toSocketMark, stamp] = [inputRules(hasInterfaces), options.stampsSyns ? [stampSyn] : []];
+  const forwarded = applies
+    ? compileForwarded({ services, queue, listenPort, toSocketMark, stamp })
+    : undefined;
   const sets = [
+    ...spill.sets,
+    ...(forwarded?.sets ?? []),
     interfacesMap(interfaces, ({ mark }) => mark),
     ...admission.sets,
     ...lateAnswerSets,
@@ -167,14 +182,17 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   const chains = [
     preroutingChain(options, { hasInterfaces, hasResting, hasGuard }),
     ...openChains([toEngine], options.listenPort),
+    { name: 'claimed', rules: applies ? [...checkAttempt, ...routeToTunnel] : [...spillRules, toEngine] },
+    ...spill.chains,
+    ...(forwarded?.chains ?? []),
     loopedChain,
     passedChain(labels),
     { ...hooked('capture', 'input'), rules: inputRules(hasInterfaces) },
-    outputChain(options.ipv4Only === true, desired.transparent_exit),
+    outputChain(options.ipv4Only === true, desired.transparent_exit, applies ? noteCopy : []),
     ...agentChains(hasGuard ? countRefused.sent : []),
     ...admission.chains,
     ...lateAnswerChains,
-    ...filteredChains(hasInterfaces, options),
+    ...filteredChains(hasInterfaces, options, applies),
     ...(options.stampsSyns ? [earlyAnswersChain] : []),
     ...selectChains(classes, notToSelf, hasResting ? pastResting : undefined),
     applyChain(options.listenPort),
@@ -222,6 +240,7 @@ export const openChains = (unowned: readonly NftRule[], listenPort?: number): re
   {
     name: 'open',
     rules: [
+      { comment: 'the tunnel carries it', expressions: [...tunneled, accept] },
       {
         comment: 'transparent sockets',
         expressions: [loadSocket('transparent'), compare('==', '01'), jumpTo('ours')],
@@ -275,18 +294,19 @@ const preroutingChain = (
     ...arrivingShortcuts(divert(options.listenPort)),
     ...(hasGuard ? countRefused.arriving : []),
     ...toOpenChains,
-    ...(hasGuard ? countRefused.arrivingSyn : []),
     { comment: 'loopback', expressions: [...matchLoopback('=='), goTo('looped')] },
+    { comment: 'out of a tunnel', expressions: [...outOfTunnel, accept] },
     noteSyn,
     ...forgetCaptureRules,
     dropRestoredMark,
     ...notDelivered(options.ipv4Only === true),
-    ...ifSigned(accept),
+    ...ifSignedSyn,
     redirected,
+    { comment: 'the tunnel carries it', expressions: [...tunneled, accept] },
     ...(hasInterfaces && hasResting ? [ifResting('by interface', peekInterface, goTo('passed'))] : []),
-    ...(hasInterfaces ? [arrivals(goTo('apply'))] : []),
+    ...(hasInterfaces ? [arrivals(goTo('claimed'))] : []),
     ...byFamily,
-    toEngine,
+    { comment: 'claimed', expressions: [...matchClaimed, goTo('claimed')] },
   ],
 });
 
@@ -346,12 +366,16 @@ const unmarkOthers: NftRule = {
   expressions: [...notOurs, ...setMark(0)],
 };
 
+const checkAttempt: readonly NftRule[] = [
+  dropReturned(...matchLoopback('!=')),
+  dropStaleAttempt,
+  dropAnsweredSyn,
+];
+
 const applyChain = (listenPort: number): NftChain => ({
   name: 'apply',
   rules: [
-    dropReturned(...matchLoopback('!=')),
-    dropStaleAttempt,
-    dropAnsweredSyn,
+    ...checkAttempt,
     { comment: 'a repeated SYN', expressions: [...matchLoopback('!='), ...noteRepeatedSyn] },
     { comment: 'carried', expressions: setCtLabel(LABEL.carried) },
     {
@@ -425,6 +449,7 @@ const inputRules = (hasInterfaces: boolean): readonly NftRule[] => [
 const filteredChains = (
   hasInterfaces: boolean,
   { othersUnmarked, stampsSyns }: RulesetOptions,
+  applies: boolean,
 ): readonly NftChain[] => [
   {
     ...hooked('capture', 'filtered'),
@@ -433,6 +458,8 @@ const filteredChains = (
       onlyTcp,
       // The kernel repeats a queued SYN from here, or from an earlier chain if one was added meanwhile.
       { comment: 'refused by the engine', expressions: [...matchMark(MARK.refused), ...admit] },
+      noteSpill,
+      ...(applies ? [acceptCopy] : []),
       ...restoreServiceRules,
       {
         comment: 'captured',

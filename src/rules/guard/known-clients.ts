@@ -270,7 +270,6 @@ export const knownClientChains = (
         expressions: [
           ...isOriginal,
           ...fromEntry,
-          ...otherThanTcp,
           ...notAnError,
           ...matchLocalSource('!='),
           goTo('note_undeclared'),

@@ -64,6 +64,7 @@ import {
   pairsSet,
   sentByThisHost,
   staysOnLink,
+  tunneled,
   unmark,
 } from '../shared/packets.ts';
 import {
@@ -152,6 +153,10 @@ const rejection: readonly NftRule[] = [
   {
     comment: 'unknown connection of this host',
     expressions: [...ownConnection, ...matchCtState('new', 'untracked'), drop],
+  },
+  {
+    comment: 'an open connection waits for its tunnel',
+    expressions: [...tcp, ...matchSyn('!='), ...tunneled, drop],
   },
   // Their sockets ignore a reset without a signature.
   ...ifSigned(rejectAsProhibited()),

@@ -303,6 +303,13 @@ export const notOurs = [
   compare('!=', hostWord(MARK.service)),
 ];
 export const carried = matchCtLabel(LABEL.carried);
+export const tunneled = matchCtLabel(LABEL.tunneled);
+/** The copy of a client's SYN that the relay sends to its own listener (capture/forwarded.ts). */
+export const isHandedOver: readonly NftExpression[] = [
+  loadMeta('priority'),
+  maskRegister(hostWord(MARK.ownMask)),
+  compare('==', hostWord(MARK.arrived)),
+];
 /** The destination NAT of a flow that a helper expects only undoes a masquerade. */
 export const isRedirected = matchCtStatus({ dnat: true, expected: false });
 export const redirected: NftRule = {

@@ -44,6 +44,7 @@ import {
   peek,
 } from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
+import { admitConnection } from './connections.ts';
 import { discard } from './openers.ts';
 import type { Permits } from './permits.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
@@ -136,6 +137,7 @@ export const borderChains = (
     rules: [
       { comment: 'out of no tunnel', expressions: [...matchInputInterface(DEVICES, '!='), accept] },
       ...shortcuts,
+      admitConnection,
       ...markForSourceChecks,
       {
         comment: 'it answers a tunnel',

@@ -26,9 +26,9 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { inMap } from '../shared/flow-keys.ts';
-import { isOriginal, isReply } from '../shared/packets.ts';
+import { isOriginal, isReply, tunneled } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, ifIcmpError, loadAddress } from '../shared/select.ts';
-import { tcp } from '../shared/shortcuts.ts';
+import { segment, tcp } from '../shared/shortcuts.ts';
 import { loadSample, tally, tallyMap } from '../shared/tally.ts';
 import { timedSet } from '../state.ts';
 import { TUNNELS } from './twins.ts';
@@ -169,6 +169,7 @@ const probeChain = (family: IpFamily): NftChain => ({
       ],
     },
     ...ifIcmpError(family, [back]),
+    { comment: 'an open connection in the tunnel', expressions: [...segment, ...tunneled, back] },
     {
       // It has the address that the relay has dialed when it is delivered, so no rule would strike its note out.
       comment: 'a reply to a dial that destination NAT has redirected',

@@ -15,6 +15,7 @@ import { DEVICES } from '../shared/devices.ts';
 import { accept, matchAccepted, matchKind } from '../shared/packets.ts';
 import { forwarded, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
+import { checkSyn } from './connections.ts';
 import { probeRules, strikeOut, strikeOutBehindNat } from './drop-probes.ts';
 import { onlyForwarded } from './shortcuts.ts';
 import { dropStranded } from './transit.ts';
@@ -67,6 +68,8 @@ export const lateChains = (
       ...shortcuts,
       { comment: 'only forwarded', expressions: [...onlyForwarded, goTo('only_forwarded')] },
       ...checkOnward,
+      ...(isExit ? [dropStranded] : []),
+      checkSyn,
       { comment: 'may be an answer', expressions: [...matchCtLabel(LABEL.opener), jumpTo('answers_only')] },
       ...(isExit
         ? [
@@ -85,7 +88,6 @@ export const lateChains = (
         : notTcp,
       ...strikeOutBehindNat,
       ...(capturesTcp ? [notTcp] : []),
-      ...(isExit ? [dropStranded] : []),
       trackAnswers,
       expectAnswer,
       expectAnswerFromTunnel,

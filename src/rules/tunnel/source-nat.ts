@@ -16,6 +16,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
+import { isHandedOver } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
 import type { compileKeptSources } from './kept-sources.ts';
@@ -35,12 +36,21 @@ const hideNumber: NftRule = {
 };
 
 /** The first to translate a connection is the only one. */
-export const postroutingChain = ({
-  beforeNat,
-  beforeMasquerade,
-}: ReturnType<typeof compileKeptSources>): NftChain => ({
+export const postroutingChain = (
+  { beforeNat, beforeMasquerade }: ReturnType<typeof compileKeptSources>,
+  handsOver: boolean,
+): NftChain => ({
   ...hooked('tunnel', 'postrouting'),
   rules: [
+    ...(handsOver ? FAMILIES : []).map((family) => ({
+      comment: `the copy of a client's SYN, ${family}`,
+      expressions: [
+        ...isHandedOver,
+        ...matchFamily(family),
+        loadAddress(family, 'source'),
+        sourceNat(family),
+      ],
+    })),
     ...beforeNat,
     // The peer lets in whom the routes name, and not this host, as which others (Docker, a gateway) send what leaves.
     ...(['ipv4', 'ipv6'] as const).map((family) => ({

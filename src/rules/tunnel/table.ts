@@ -3,7 +3,6 @@ import {
   compare,
   goTo,
   hostWord,
-  IPPROTO_TCP,
   interfaceNameBytes,
   jumpTo,
   loadCt,
@@ -11,10 +10,10 @@ import {
   loadMeta,
   lookupMap,
   matchCtLabel,
+  matchCtLabels,
   matchCtState,
   matchCtStatus,
   matchInputInterface,
-  matchL4Protocol,
   matchMark,
   setCtLabel,
   setMark,
@@ -62,6 +61,7 @@ import type { SecondLook } from '../shared/table-frame.ts';
 import { skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
 import { borderChains, borderSet, otherAnswers } from './border.ts';
+import { compileConnections, ofRelay, onlyTunneled, routeTrial } from './connections.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
@@ -74,7 +74,7 @@ import { NOTHING_KEPT } from './kept-plan.ts';
 import { compileKeptSources, type KeptSources } from './kept-sources.ts';
 import { clampChains, type MssClamps } from './mss-clamps.ts';
 import { checkOpener, openerChains, openerSets } from './openers.ts';
-import { earlyChains, lateChains, notTcp } from './outer-chains.ts';
+import { earlyChains, lateChains } from './outer-chains.ts';
 import type { Permits } from './permits.ts';
 import { borderShortcuts, choiceShortcuts, leavingShortcuts } from './shortcuts.ts';
 import { postroutingChain } from './source-nat.ts';
@@ -110,7 +110,7 @@ import {
  *   probe        finds the packets of both engines that this host drops (drop-probes.ts).
  *   clamp_...    only on a host with MSS clamps (mss-clamps.ts).
  *
- * Never captured: TCP (the other engine's), what is addressed to this host or to a group, what it sends elsewhere by destination NAT, neighbour discovery, what carries
+ * Never captured: TCP, unless the capture leaves it to the tunnel (connections.ts), what is addressed to this host or to a group, what it sends elsewhere by destination NAT, neighbour discovery, what carries
  * the own mark. An operator's mark on a packet is overwritten only where a route claims the packet.
  */
 export const TUNNEL_TABLE = { family: 'inet', name: TABLES.tunnel } as const;
@@ -123,9 +123,10 @@ export function tunnelTemplate(
   desired: DesiredTunnels,
   owned: boolean,
   clamps: MssClamps = {},
-  { ctZones = true, ctLabels = true }: Partial<KernelFeatures> = {},
+  { ctZones = true, ctLabels = true, nftQueue }: Partial<KernelFeatures> = {},
   permits: Permits = { exact: [], classes: [] },
   kept: KeptSources = NOTHING_KEPT,
+  trialQueue?: number,
 ): Template | undefined {
   if (desired.iptun.peers.length === 0) return undefined;
   const marks = marksOfServices(desired);
@@ -181,14 +182,25 @@ export function tunnelTemplate(
     hasZones: ctZones,
     transit: isHub ? sources.onward : undefined,
   });
+  const applies = desired.firewall.applies_forward_rules === true;
+  const trials =
+    applies && isExit && nftQueue && trialQueue !== undefined
+      ? { kind: nftQueue, number: trialQueue }
+      : undefined;
+  const connections = compileConnections({
+    older: desired.iptun.peers.flatMap(({ mark, takes_no_tcp }) => (takes_no_tcp ? mark : [])),
+    trials,
+    probe: capturesTcp ? probeCaptured : [],
+    onward: isHub ? throughHub.slice(-1) : [],
+  });
   const chains = [
     ...earlyChains(isExit, capturesTcp),
     ...borderChains(permits, sources.border, borderShortcuts(sources.granted)),
     ...sources.chains,
-    preroutingChain(capturesTcp, isExit, isGuarded, choices),
+    preroutingChain(capturesTcp, isExit, isGuarded, choices, trials !== undefined),
     ...choices.chains,
     ...openerChains(classes, isExit),
-    capturedChain,
+    ...connections.chains,
     isEntry ? chooseChain(arrivals) : { name: 'choose', rules: [] },
     { name: 'arrived', rules: [...beforeNote, noteTunnel, ...behindNote] },
     { name: 'whence', rules: rememberTunnel },
@@ -201,7 +213,7 @@ export function tunnelTemplate(
     ...probeChains,
     ...lateChains(isExit, capturesTcp, sources.onward, leaving.rules),
     ...leaving.chains,
-    postroutingChain(sources),
+    postroutingChain(sources, applies && isEntry),
     ...classifyChains(classes, toAnotherHost, ahead),
   ];
   const frame = {
@@ -215,6 +227,7 @@ export function tunnelTemplate(
       ...sources.sets,
       ...openerSets,
       ...probeSets,
+      ...connections.sets,
       ...(twins?.sets ?? []),
     ],
     // The agent's own links may have either family.
@@ -226,7 +239,6 @@ export function tunnelTemplate(
 /** Of a connection that came out of a tunnel. */
 const cameByTunnel = matchCtKind(MARK.tunnel);
 const fromTunnel = matchInputInterface(DEVICES);
-const tcp = matchL4Protocol(IPPROTO_TCP);
 
 const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
   {
@@ -235,7 +247,7 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
     expressions: [
       ...isReply,
       ...matchCtState('related'),
-      ...matchCtLabel(LABEL.opener),
+      ...matchCtLabels([LABEL.opener], [LABEL.tunneled]),
       loadCt('protocol'),
       compare('==', '06'),
       ...setMark(MARK.divert),
@@ -257,13 +269,15 @@ const preroutingChain = (
   isExit: boolean,
   isGuarded: boolean,
   shortcuts: ReturnType<typeof choiceShortcuts>,
+  hasTrials: boolean,
 ): NftChain => ({
   ...hooked('tunnel', 'prerouting'),
   rules: [
     shortcuts.decrypted,
     // An exit must see the replies of a flow whose opener conntrack has guessed (`followReplies`).
     skipUnrouted([...isUnderWay, ...(isExit ? matchCtLabel(LABEL.opened) : [])]),
-    capturesTcp ? { comment: 'TCP', expressions: [...tcp, goTo('captured')] } : notTcp,
+    ...(hasTrials ? [routeTrial] : []),
+    { comment: 'TCP of the relay', expressions: [...ofRelay, capturesTcp ? goTo('captured') : accept] },
     ...shortcuts.fromSite,
     { comment: 'loopback', expressions: [...matchLoopback('=='), accept] },
     ...checkOpener,
@@ -279,6 +293,7 @@ const preroutingChain = (
         goTo('choose'),
       ],
     },
+    onlyTunneled,
     dropRestoredMark,
     ...recallTunnel,
     { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
@@ -289,14 +304,11 @@ const preroutingChain = (
   ],
 });
 
-const capturedChain: NftChain = {
-  name: 'captured',
-  // Many firewalls drop invalid packets, and no connection misses them.
-  rules: probeRules([
-    ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
-    ...matchCtState('new', 'established', 'related', 'untracked'),
-  ]),
-};
+/** Many firewalls drop invalid packets, and no connection misses them. */
+const probeCaptured = probeRules([
+  ...matchMark(LOCAL_DELIVERY.fwmark, LOCAL_DELIVERY.fwmask),
+  ...matchCtState('new', 'established', 'related', 'untracked'),
+]);
 
 const arrival: NftRule = {
   comment: 'arrival on the interface of a service',
@@ -374,9 +386,10 @@ const ownQuestions = (isHub: boolean): readonly NftRule[] => [
 const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean): NftChain => ({
   ...hooked('tunnel', 'output'),
   rules: [
-    notTcp,
+    { comment: 'TCP of the relay', expressions: [...ofRelay, accept] },
     { comment: 'sockets of the agent', expressions: [...matchKind(MARK.own), accept] },
     skipUnrouted(isUnderWay),
+    onlyTunneled,
     { comment: 'sockets of the agent, with another mark', expressions: [...fromAgentSocket, accept] },
     ...checkOpener,
     dropRestoredMark,

@@ -32,7 +32,9 @@ const below = (folder: string, leave: readonly string[] = []): string[] =>
 
 /** What the decoders alone need. */
 export const DECODERS = [
-  ...['core/replay', 'core/stored_flow', 'ends/syn_queue'].map((name) => join(NATIVE, 'relay', `${name}.cc`)),
+  ...['core/replay', 'core/stored_flow', 'ends/syn_packet', 'ends/syn_queue'].map((name) =>
+    join(NATIVE, 'relay', `${name}.cc`),
+  ),
   ...below('relay/wire'),
   ...below('crypto'),
 ];

@@ -131,6 +131,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   Syn syn;
   if (DecodeSyn(bytes.data(), size, &syn) && syn.mark != 0) Require(syn.quoted >= 40 && syn.quoted <= sizeof syn.quote);
+  std::vector<uint8_t> packet = bytes;
+  if (const size_t length = FinishSyn(packet.data(), size)) {
+    const std::vector<uint8_t> finished = packet;
+    Require(length <= kMaxSynHeaders && FinishSyn(packet.data(), length) == length && packet == finished);
+  }
   if (size >= kHeaderLength + kTagLength && size <= kMaxFrame) {
     // A forged frame never opens.
     for (const Suite one : {Suite::kAes256Gcm, Suite::kAegis128L, Suite::kChaCha20Poly1305}) {

@@ -34,7 +34,8 @@ const RULES = [
   })),
 ];
 
-async function count(t, configure) {
+/** `growth` is the share by which a number may exceed its budget. */
+async function count(t, configure, growth = 0) {
   const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');
   const { gateway, kernel } = await makeGateway(t, configure, async (gateway) => {
     const join = (name, own, netns, addresses) =>
@@ -53,6 +54,8 @@ async function count(t, configure) {
     ]);
   });
   await endOpenerTest(kernel);
+  // With forward rules, only the relay could give a SYN to the listener of trace.py.
+  await gateway.exec('nft', 'insert rule inet arctic claimed goto apply');
 
   const paths = [gateway, lan, wan, far].map(({ path }) => path);
   const counts = JSON.parse(
@@ -61,11 +64,13 @@ async function count(t, configure) {
   for (const [flow, [maxChains, ...maxRules]] of Object.entries(BUDGET))
     for (const [at, direction] of ['request', 'reply'].slice(0, maxRules.length).entries()) {
       const { chains, rules, path } = counts[`${flow}, ${direction}`];
-      const isWithin = chains > 0 && chains <= maxChains && rules <= maxRules[at];
+      const isWithin =
+        chains > 0 && chains <= maxChains * (1 + growth) && rules <= maxRules[at] * (1 + growth);
       t.ok(isWithin, `${flow}, ${direction}: ${chains} base chains, ${rules} rules`, { path });
     }
 }
 
 await t.test('connected offices', (t) => count(t, GATEWAYS.offices));
 await t.test('with 1,000 access rules', (t) => count(t, withRules(GATEWAYS.offices, RULES)));
+await t.test('with forward rules', (t) => count(t, GATEWAYS['offices-forward-rules'], 0.1));
 await t.test('with a blocked network', (t) => count(t, GATEWAYS['offices-former']));

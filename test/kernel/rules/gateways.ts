@@ -83,6 +83,12 @@ function withFormerSite(t) {
   return host;
 }
 
+function withForwardRules(t) {
+  const host = offices([HERE], { paris: [PARIS] })(t);
+  host.given({ type: 'peer.forward_rules_set', entity: host.hq, data: { forward_rules: 'apply' } });
+  return host;
+}
+
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
@@ -90,6 +96,7 @@ export const GATEWAYS = {
   'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
   'offices-former': withFormerSite,
+  'offices-forward-rules': withForwardRules,
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
   'entry-access': withRules(oneWay('entry', 'direct'), [
     { action: 'deny', from: ['10.0.0.128/25'], to: ['all'] },
@@ -117,6 +124,7 @@ function renumbered(parts, views) {
       ?.map((one) => ({
         ...one,
         mark: marks.get(one.mark),
+        ...(one.tunnel && { tunnel: marks.get(one.tunnel) }),
         ...(one.exit_of && { exit_of: one.exit_of.map((mark) => marks.get(mark)) }),
       }))
       .sort((a, b) => a.mark - b.mark);
@@ -177,7 +185,14 @@ export async function writeTables(kernel, { projections, views, routes = ROUTES 
         exitsIpv6: () => exitsIpv6(desired.tproxy),
       },
     ),
-    createIptunReconciler({ ...deps, engine, desired: () => desired, nameOf, endpointOf: () => undefined }),
+    createIptunReconciler({
+      ...deps,
+      trialQueue: 61_000,
+      engine,
+      desired: () => desired,
+      nameOf,
+      endpointOf: () => undefined,
+    }),
   ]) {
     await reconciler.apply(await reconciler.plan(reconciler.desired(), await reconciler.observe()));
   }

@@ -17,7 +17,10 @@ function isPossible(packet, hook: string): boolean {
   return [
     implies(hook === 'output', arrival === ''),
     implies(['prerouting', 'input', 'forward'].includes(hook), arrival !== ''),
-    implies(isTcp, !arrival.startsWith('arctun') && !departure.startsWith('arctun')),
+    implies(
+      isTcp && !packet['label tunneled'],
+      !arrival.startsWith('arctun') && !departure.startsWith('arctun'),
+    ),
     implies(state === 'established', packet.confirmed),
     implies(isReply, packet.confirmed && state !== 'new'),
     implies(protocol === 'error', !['new', 'established'].includes(state)),

@@ -181,6 +181,8 @@ export function createRelay(
     onTestFlow() {},
     onProved() {},
     dialTunnelLink() {},
+    setTunnelDevice() {},
+    trialQueue: 61_000,
     resetFlows: notSimulated('--reset-flows'),
     openTestFlow: notSimulated('line test'),
     acceptLink: notSimulated('link at the port of the API'),

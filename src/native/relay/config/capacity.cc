@@ -11,6 +11,8 @@ constexpr size_t kReserve = 512;
 constexpr size_t kDescriptorsOfThread = 3;
 // Links without a flow that a peer may have at a full exit: twice its warm links.
 constexpr size_t kSpareLinks = 16;
+// Descriptors for fewer flows are worth a warning on any host.
+constexpr uint32_t kUsualFlows = 8192;
 
 }  // namespace
 
@@ -25,8 +27,16 @@ void Capacity::SetLimits(const Limits& limits) {
   }
   // A flow is a connection and a link.
   const size_t flows = descriptors_ / 2;
-  if (flows < limits.most_flows) events_.Emit("budget", {{"flows", flows}, {"wanted", limits.most_flows}});
+  if (flows < (limits.refuses ? limits.most_flows : kUsualFlows)) events_.Emit("budget", {{"flows", flows}, {"wanted", limits.refuses ? limits.most_flows : kUsualFlows}});
   most_service_flows_ = std::min<size_t>({limits.most_flows, limits.most_service_flows, flows});
+}
+
+bool Capacity::IsCrowded(const ServiceState& service, Side side) {
+  const std::lock_guard lock(mutex_);
+  if (limits_.refuses) return false;
+  const size_t from_peer = side == Side::kExit ? peers_[service.config->peer].flows : 0;
+  return 2 * counters_.flows >= descriptors_ / 4 * 3 || counters_.flows >= limits_.most_flows / 2 ||
+         service.counters->active >= limits_.most_service_flows / 2 || from_peer >= limits_.most_peer_flows / 2;
 }
 
 bool Capacity::AdmitFlow(const ServiceState& service, Side side) {

@@ -17,6 +17,8 @@ class Capacity {
   // Flows that one service can have.
   size_t most_service_flows() const { return most_service_flows_; }
 
+  // New connections should take the tunnel. The room that is left serves those that a relay has accepted already.
+  bool IsCrowded(const ServiceState& service, Side side);
   // Counts and reports a refusal.
   bool AdmitFlow(const ServiceState& service, Side side);
   void EndFlow(const ServiceState& service, Side side);

@@ -45,6 +45,10 @@ struct Service {
   bool avoids_udp = false;
   // Its payload never takes a standby path.
   bool avoids_standby = false;
+  // Entry only: its tunnel leads to the same exit, and shows the same addresses.
+  bool has_tunnel = false;
+  // Exit only: this host's forward chain decides on its connections.
+  bool filtered = false;
   line::Class traffic_class = line::Class::kNormal;
   // 0 is unlimited.
   uint64_t bits_per_second = 0;
@@ -102,7 +106,7 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false, chacha = false, paths = false, rests = false, brief_acks = false;
+  bool resumes = false, chacha = false, paths = false, rests = false, brief_acks = false, spills = false;
 };
 struct NoSession {
   SessionId id{};

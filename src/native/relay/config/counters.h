@@ -39,6 +39,12 @@ struct ServiceCounters {
   // Flows that were reset for lack of a link, and the time of the last event about one.
   std::atomic<uint64_t> broken{0};
   std::atomic<int64_t> told_broken{0};
+  // Entry: the exit's last word was that it is crowded, which holds until this time. Otherwise 0.
+  std::atomic<int64_t> crowded_until{0};
+  // The time of the last event about a SYN that has taken the tunnel for that reason.
+  std::atomic<int64_t> told_crowded{0};
+  // Entry: a firewall behind the exit has decided on a connection.
+  std::atomic<bool> filtered{false};
   // Another host has connected through the service.
   std::atomic<bool> has_client{false};
   std::atomic<uint64_t> opened[kOpenBuckets]{};

@@ -211,6 +211,11 @@ std::shared_ptr<ServiceState> Directory::Find(Side side, const std::string& id) 
   return Lookup(side == Side::kEntry ? entries_ : exits_, id);
 }
 
+bool Directory::MaySpill(const ServiceState& service) {
+  const std::shared_ptr<Session>& session = PeerOf(service.config->peer)->current;
+  return service.config->has_tunnel && session != nullptr && session->spills;
+}
+
 std::shared_ptr<ServiceState> Directory::FindByMark(uint32_t mark) const {
   return mark == 0 ? nullptr : Lookup(by_mark_, mark & kServiceBits);
 }
@@ -254,6 +259,7 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->paths = given.paths;
     session->rests = given.rests;
     session->brief_acks = given.brief_acks;
+    session->spills = given.spills;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
   if (given.current) {

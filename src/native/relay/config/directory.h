@@ -106,6 +106,8 @@ class Directory {
   // Lookups answer null for an unknown name.
   std::shared_ptr<ServiceState> Find(Side side, const std::string& id) const;
   std::shared_ptr<ServiceState> FindByMark(uint32_t mark) const;
+  // Whether the tunnel can carry the TCP of a service that enters here.
+  bool MaySpill(const ServiceState& service);
   const Services& entries() const { return entries_; }
 
   // Made on first use, and kept.

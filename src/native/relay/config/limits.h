@@ -16,6 +16,8 @@ struct Limits {
   uint32_t idle_warm = 0, idle_after = UINT32_MAX;
   uint32_t handshake_timeout = 0, rekey_frames = 0, rekey_after = 0, user_timeout = 0, silence_timeout = 0;
   uint32_t most_flows = 0, most_service_flows = 0, most_peer_flows = 0, flow_idle_timeout = 0, keepalive = 0;
+  // The operator has set a limit of flows, so those beyond it are refused.
+  bool refuses = true;
   uint32_t most_handshakes = 0, most_source_handshakes = 0;
   uint32_t resume_timeout = 0, own_mark = 0;
   uint64_t socket_budget = 0, resume_budget = 0;

@@ -34,16 +34,20 @@ bool OwnHost::Has(const Address& address) const {
   return message.head.nlmsg_type == RTM_NEWROUTE && (message.route.rtm_type == RTN_LOCAL || message.route.rtm_type == RTN_ANYCAST);
 }
 
+bool OwnHost::Forwards(const Address& address, int64_t now_us) {
+  std::string key = KeyOf(address);
+  if (now_us == foreign_at_ && key == foreign_) return true;
+  if (SpecialPrefix(address) >= 0 || Has(address)) return false;
+  foreign_ = std::move(key);
+  foreign_at_ = now_us;
+  return true;
+}
+
 std::optional<Ruling> OwnHost::Verdict(const Open& open, bool matches_own_route, int64_t now_us) {
   // Loopback itself is allowed only by a route that names it.
   if (SpecialPrefix(open.destination) >= 0) return Ruling{};
-  std::string destination = KeyOf(open.destination);
-  const bool foreign = (now_us == foreign_at_ && destination == foreign_) || !Has(open.destination);
-  if (foreign) {
-    foreign_ = std::move(destination);
-    foreign_at_ = now_us;
-    if (!matches_own_route) return Ruling{};
-  }
+  const bool foreign = Forwards(open.destination, now_us);
+  if (foreign && !matches_own_route) return Ruling{};
   const std::string question = open.service + ' ' + AddressText(open.source) + ' ' + AddressText(open.destination) + ' ' +
                                std::to_string(open.destination_port);
   Answer& answer = answers_[question];

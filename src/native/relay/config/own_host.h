@@ -24,6 +24,8 @@ class OwnHost {
 
   // Whether the kernel routes the address to this host. True if it cannot be asked.
   bool Has(const Address& address) const;
+  // Whether a packet to the address would meet the forward chain.
+  bool Forwards(const Address& address, int64_t now_us);
   // Nothing until `Note` has the answer.
   std::optional<Ruling> Verdict(const Open& open, bool matches_own_route, int64_t now_us);
   void Note(const OwnVerdict& verdict, int64_t now_us);

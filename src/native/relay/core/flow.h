@@ -113,6 +113,8 @@ struct Flow : Pollable {
   Destination destination = Destination::kAwaited;
   // Exit of a hub: the port of its connection to the junction, until the outcome has come.
   uint16_t junction = 0;
+  // Those of its OPENED.
+  uint8_t notes = 0;
   // Entry: it waits for a link on this path.
   Path* waits_for = nullptr;
   // It has been idle, and lets other flows have the first links.

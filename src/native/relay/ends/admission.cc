@@ -18,7 +18,8 @@ constexpr int64_t kPruneEveryUs = 60ll * 1000 * 1000;
 constexpr int64_t kProofUs = 500 * 1000;
 // SYNs share a dial younger than this, so a flood makes few connections. An older dial may be backing off (RFC 6298: after 1 s).
 constexpr int64_t kShareUs = 750 * 1000;
-constexpr size_t kMostSharing = 1024;
+// Half of the kernel's queue, so that the SYNs for known destinations find room.
+constexpr size_t kMostWaiting = 2048;
 // One client may have a quarter of all dials.
 constexpr size_t kClientShare = 4;
 
@@ -26,9 +27,11 @@ std::string ConnectionOf(const Open& open) {
   return KeyOf(open.source, open.source_port) + KeyOf(open.destination, open.destination_port) + open.service;
 }
 
-// Behind a transparent service the destination sees the client, and may answer each one differently.
-std::string DestinationOf(const Open& open, const Service& service) {
-  return KeyOf(open.destination, open.destination_port) + (service.transparent ? KeyOf(open.source) : "") + service.id + service.peer;
+// A destination or a firewall that sees the client may answer each one differently.
+std::string DestinationOf(const Open& open, const ServiceState& service) {
+  const Service& config = *service.config;
+  const bool by_client = config.transparent || service.counters->filtered;
+  return KeyOf(open.destination, open.destination_port) + (by_client ? KeyOf(open.source) : "") + config.id + config.peer;
 }
 
 }  // namespace
@@ -42,7 +45,7 @@ bool Destinations::Passes(const std::string& destination, int64_t now_us) {
   return true;
 }
 
-void Destinations::Connected(const Open& open, const Service& service, int64_t begun_at, int64_t now_us) {
+void Destinations::Connected(const Open& open, const ServiceState& service, int64_t begun_at, int64_t now_us) {
   if (!in_use_) return;
   const std::string destination = DestinationOf(open, service);
   const std::lock_guard lock(mutex_);
@@ -54,7 +57,7 @@ void Destinations::Connected(const Open& open, const Service& service, int64_t b
   known_[destination] = {now_us + kKnownUs, now_us - begun_at};
 }
 
-void Destinations::Failed(const Open& open, const Service& service) {
+void Destinations::Failed(const Open& open, const ServiceState& service) {
   const std::lock_guard lock(mutex_);
   known_.erase(DestinationOf(open, service));
 }
@@ -65,9 +68,13 @@ void Destinations::RemoveDial(const Open& open) { dials_.Remove(ConnectionOf(ope
 
 bool Destinations::HasDialFor(const Open& open) const { return !dials_.empty() && dials_.Has(ConnectionOf(open)); }
 
-bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_dials) {
+bool Admission::NeedsDial(const Syn& syn, const ServiceState& service, size_t most_dials, bool crowded) {
   const auto pass = [&] {
     queue_.Accept(syn);
+    return false;
+  };
+  const auto spill = [&](bool crowded) {
+    queue_.Spill(syn, crowded);
     return false;
   };
   if (const auto own = dials_.empty() ? dials_.end() : dials_.find(ConnectionOf(syn.open)); own != dials_.end()) {
@@ -78,25 +85,29 @@ bool Admission::NeedsDial(const Syn& syn, const Service& service, size_t most_di
     syns.front() = syn;
     return false;
   }
+  if (crowded) return spill(true);
   const std::string destination = DestinationOf(syn.open, service);
-  if (destinations_.Passes(destination, now_us_)) return pass();
-  // Beyond a limit a SYN passes unchecked. It then costs nothing until its handshake completes, so a flood locks nobody out.
+  // An exit that was crowded must first show that it has room again.
+  const bool may_be_crowded = syn.may_spill && service.counters->crowded_until != 0;
+  if (!may_be_crowded && destinations_.Passes(destination, now_us_)) return pass();
+  if (waiting_ >= kMostWaiting) return spill(false);
   if (const auto newest = newest_.find(destination); newest != newest_.end() && now_us_ - newest->second->begun_at < kShareUs) {
-    if (newest->second->syns.size() >= kMostSharing) return pass();
+    waiting_ += 1;
     newest->second->syns.push_back(syn);
     return false;
   }
   const auto client = dials_by_client_.find(KeyOf(syn.open.source));
-  if (dials_.size() >= most_dials || (client != dials_by_client_.end() && client->second >= most_dials / kClientShare)) return pass();
+  if (dials_.size() >= most_dials || (client != dials_by_client_.end() && client->second >= most_dials / kClientShare)) return spill(false);
   return true;
 }
 
-void Admission::Hold(const Syn& syn, const Service& service, Flow* flow) {
+void Admission::Hold(const Syn& syn, const ServiceState& service, Flow* flow) {
   Dial& dial = dials_[ConnectionOf(syn.open)];
   dial = {flow, DestinationOf(syn.open, service), now_us_, {syn}};
   // This SYN may be the earlier dial itself, which a router has led back here. Its TTL lets the exit count the rounds.
   if (newest_.count(dial.destination) > 0) flow->open.way.ttl = syn.ttl;
   destinations_.AddDial(syn.open);
+  waiting_ += 1;
   newest_[dial.destination] = &dial;
   dials_by_client_[KeyOf(syn.open.source)] += 1;
 }
@@ -121,6 +132,7 @@ void Admission::Settle(Dial* dial, int error) {
       queue_.Fail(syn, error);
     }
   }
+  waiting_ -= dial->syns.size();
   dial->syns = std::vector<Syn>();
   if (const auto newest = newest_.find(dial->destination); newest != newest_.end() && newest->second == dial) newest_.erase(newest);
 }

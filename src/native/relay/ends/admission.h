@@ -1,12 +1,12 @@
 // Decides when the entry answers a captured SYN. A destination that has lately accepted a connection is "known", and its SYNs pass
-// at once. Any other SYN waits while the exit dials, and then gets the destination's own answer.
+// at once. Any other SYN waits while the exit dials, and then gets the destination's own answer. If too many wait, it takes the tunnel.
 #pragma once
 
 #include <string>
 #include <unordered_map>
 #include <vector>
 
-#include "../config/commands.h"
+#include "../config/directory.h"
 #include "../config/locked.h"
 #include "syn_queue.h"
 
@@ -22,8 +22,8 @@ class Destinations {
   // Whether a SYN may pass at once.
   bool Passes(const std::string& destination, int64_t now_us);
   // The outcome of every flow's dial, held or not.
-  void Connected(const Open& open, const Service& service, int64_t begun_at, int64_t now_us);
-  void Failed(const Open& open, const Service& service);
+  void Connected(const Open& open, const ServiceState& service, int64_t begun_at, int64_t now_us);
+  void Failed(const Open& open, const ServiceState& service);
 
   void AddDial(const Open& open);
   void RemoveDial(const Open& open);
@@ -53,8 +53,8 @@ class Admission {
   SynQueue& queue() { return queue_; }
 
   // True if the SYN needs a dial of its own: the caller then holds it or fails it. Otherwise it is taken care of.
-  bool NeedsDial(const Syn& syn, const Service& service, size_t most_dials);
-  void Hold(const Syn& syn, const Service& service, Flow* flow);
+  bool NeedsDial(const Syn& syn, const ServiceState& service, size_t most_dials, bool crowded);
+  void Hold(const Syn& syn, const ServiceState& service, Flow* flow);
   // The client has completed its handshake. Answers the flow that was dialed for it, or nullptr.
   Flow* Take(const Open& open);
 
@@ -79,6 +79,7 @@ class Admission {
   SynQueue queue_;
   const int64_t& now_us_;
   Destinations& destinations_;
+  size_t waiting_ = 0;
   // By connection.
   std::unordered_map<std::string, Dial> dials_;
   std::unordered_map<std::string, size_t> dials_by_client_;

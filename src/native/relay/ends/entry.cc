@@ -11,6 +11,8 @@ namespace {
 constexpr size_t kMostHeld = 1024;
 // A dialed connection waits this long for its client: the kernel repeats a SYN-ACK after 1 s and 3 s. A later client gets a new dial.
 constexpr int64_t kHandshakeUs = 4000 * 1000;
+// After an exit has said that it is crowded, new connections take the tunnel for this long.
+constexpr int64_t kCrowdedUs = 2000 * 1000;
 
 // The mark that the firewall has written into a SYN's acknowledgement number (src/rules/capture/stamp.ts), or 0.
 uint32_t StampOf(const uint8_t* syn, size_t length) {
@@ -38,12 +40,14 @@ void Entry::OnSyns() {
   for (Syn& syn : admission_->queue().Read()) {
     const std::shared_ptr<ServiceState> state = directory_.FindByMark(syn.mark);
     if (state == nullptr) {
-      admission_->queue().Accept(syn);
+      admission_->queue().Pass(syn);
       continue;
     }
-    const Service& service = *state->config;
-    syn.open.service = service.id;
-    if (!admission_->NeedsDial(syn, service, most_held)) continue;
+    syn.open.service = state->config->id;
+    syn.open.may_spill = syn.may_spill = directory_.MaySpill(*state);
+    const bool crowded = syn.may_spill && IsCrowded(*state);
+    if (crowded) TellCrowded(*state);
+    if (!admission_->NeedsDial(syn, *state, most_held, crowded)) continue;
     if (!capacity_.AdmitFlow(*state, Side::kEntry)) {
       admission_->queue().Fail(syn, ENOBUFS);
       continue;
@@ -51,10 +55,20 @@ void Entry::OnSyns() {
     Flow* flow = flows_.Begin(-1, Side::kEntry, this, state);
     flow->open = syn.open;
     flow->local = Local::kHeld;
-    admission_->Hold(syn, service, flow);
+    admission_->Hold(syn, *state, flow);
     Lease(flow);
   }
   admission_->queue().Flush();
+}
+
+bool Entry::IsCrowded(const ServiceState& service) {
+  return thread_.now() < service.counters->crowded_until || capacity_.IsCrowded(service, Side::kEntry);
+}
+
+void Entry::TellCrowded(const ServiceState& service) {
+  if (thread_.now() - service.counters->told_crowded < kCrowdedUs) return;
+  service.counters->told_crowded = thread_.now();
+  thread_.Emit("crowded", {{"service", service.config->id}});
 }
 
 void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
@@ -125,6 +139,11 @@ void Entry::Take(Captured captured) {
     // The server may have spoken first.
     if (flow->link != nullptr) thread_.Queue(flow->link);
     return;
+  }
+  // Only a flow from the junction has the flag here.
+  if (open.may_spill && IsCrowded(*service)) {
+    Junction::Report(fd, kCrowdedError);
+    return ResetAndClose(fd);
   }
   if (stopped_ || !capacity_.AdmitFlow(*service, Side::kEntry)) {
     if (open.way.hubs > 0) Junction::Report(fd, stopped_ ? ECONNABORTED : ENOBUFS);
@@ -203,9 +222,17 @@ void Entry::Stop() {
 }
 
 void Entry::OnOpened(Flow* flow) {
-  if (flow->open.way.hubs > 0) return Junction::Report(flow->fd, 0);
+  flow->open.may_spill = false;
+  ServiceCounters& counters = *flow->service->counters;
+  if ((flow->notes & kNoteCrowded) != 0) {
+    counters.crowded_until = thread_.now() + kCrowdedUs;
+  } else if (counters.crowded_until != 0 && flow->begun_at >= counters.crowded_until) {
+    counters.crowded_until = 0;
+  }
+  if ((flow->notes & kNoteFiltered) != 0) counters.filtered = true;
+  if (flow->open.way.hubs > 0) return Junction::ReportOpened(flow->fd, flow->notes | (IsCrowded(*flow->service) ? kNoteCrowded : 0));
   if (flow->held()) thread_.After(&flow->timer, kHandshakeUs, [this, flow] { flows_.Reset(flow, ECONNRESET); });
-  destinations_.Connected(flow->open, *flow->service->config, flow->begun_at, thread_.now());
+  destinations_.Connected(flow->open, *flow->service, flow->begun_at, thread_.now());
   if (admission_ != nullptr) admission_->Connected(flow->open);
 }
 
@@ -213,13 +240,19 @@ void Entry::OnClosing(Flow* flow, int error) {
   const Service& service = *flow->service->config;
   if (flow->waiting() && error == ECONNRESET && pool_.WasFullSince(flow->waits_for, flow->begun_at)) error = ENOBUFS;
   if (!flow->connected()) {
-    if (error == ENOBUFS || error == EMFILE || error == ENFILE) thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
+    if (error == kCrowdedError && flow->open.may_spill) {
+      flow->service->counters->crowded_until = thread_.now() + kCrowdedUs;
+      TellCrowded(*flow->service);
+    } else if (error == ENOBUFS || error == EMFILE || error == ENFILE) {
+      thread_.Emit("exit-full", {{"service", service.id}, {"peer", service.peer}});
+    }
+    if (error == kTunnelError) flow->service->counters->filtered = true;
     if (error == ELOOP) thread_.Emit("looped", {{"peer", service.peer}, {"service", service.id}, {"destination", AddressText(flow->open.destination)},
                                                 {"loop", "reported"}});
     if (flow->open.way.hubs > 0) {
       Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
     } else if (destinations_.in_use()) {
-      destinations_.Failed(flow->open, service);
+      destinations_.Failed(flow->open, *flow->service);
     } else if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH) {
       // Without a queue the firewall remembers an RST with this mark, and refuses the client's next SYN.
       SetInt(flow->fd, SOL_SOCKET, SO_MARK, kRefusedMark);

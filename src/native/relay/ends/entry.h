@@ -40,6 +40,8 @@ class Entry : public FlowOwner {
   void OnReleased(Link* link) override { pool_.OnReleased(link); }
   void Redirect(Path* path);
   void Take(Captured captured);
+  bool IsCrowded(const ServiceState& service);
+  void TellCrowded(const ServiceState& service);
   bool NeedsFirstThread(const ServiceState* service, const Open& open);
   void NoteClient(const ServiceState& service, const Address& source);
   void RefuseStray(Captured captured);

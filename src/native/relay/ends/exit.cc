@@ -37,6 +37,7 @@ bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   if (!DecodeOpen(payload, length, &open) || open.flow != link->number + 1) return false;
   if (open.id != 0 && (!link->session->resumes || open.IsLineTest())) return false;
   if (!open.way.empty() && !link->session->resumes) return false;
+  if (open.may_spill && !link->session->spills) return false;
   link->number = open.flow;
   if (ServeOpen(link, &open)) return true;
   const bool allowed = Allowed(link, open);
@@ -145,6 +146,20 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     Refuse(link, ELOOP);
     return true;
   }
+  const std::shared_ptr<ServiceState> next = verdict->onward == 0 ? nullptr : directory_.FindByMark(verdict->onward);
+  const bool has_tunnel = next == nullptr || directory_.MaySpill(*next);
+  open.may_spill = open.may_spill && has_tunnel;
+  const bool crowded = has_tunnel && capacity_.IsCrowded(*state, Side::kExit);
+  if (crowded && open.may_spill) {
+    Refuse(link, kCrowdedError);
+    return true;
+  }
+  // The client's own SYN then takes the tunnel, and gets the firewall's answer.
+  const bool filtered = state->config->filtered && own_host_.Forwards(open.destination, thread_.now());
+  if (filtered && !trials_.Passes(link->session->peer, open)) {
+    Refuse(link, kTunnelError);
+    return true;
+  }
   if (!capacity_.AdmitFlow(*state, Side::kExit)) {
     Refuse(link, ENOBUFS);
     return true;
@@ -178,6 +193,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   Flow* flow = flows_.Begin(fd, Side::kExit, this, state);
   flow->junction = junction;
+  flow->notes = (crowded ? kNoteCrowded : 0) | (filtered ? kNoteFiltered : 0);
   if (junction == 0) {
     sockaddr_storage local;
     socklen_t length = sizeof local;
@@ -256,7 +272,7 @@ void Exit::FinishConnect(Flow* flow) {
 // The client's first data does not wait for the outcome, so it leaves with the next OPEN.
 void Exit::OnJunction(Flow* flow) {
   if (flow->readable || flow->hangup) {
-    if (const std::optional<int> outcome = Junction::Outcome(flow->fd)) {
+    if (const std::optional<int> outcome = Junction::Outcome(flow->fd, &flow->notes)) {
       if (*outcome != 0) return flows_.Reset(flow, *outcome);
       flow->junction = 0;
       Opened(flow);
@@ -287,9 +303,10 @@ void Exit::Opened(Flow* flow) {
 }
 
 void Exit::AppendOpened(Link* link) {
-  uint8_t payload[kFlowLength];
+  uint8_t payload[kFlowLength + 1];
   Store32(payload, link->number);
-  links_.Append(link, FrameType::kOpened, payload, sizeof payload);
+  payload[kFlowLength] = link->session->spills && link->flow != nullptr ? link->flow->notes : 0;
+  links_.Append(link, FrameType::kOpened, payload, payload[kFlowLength] == 0 ? kFlowLength : sizeof payload);
 }
 
 // Among many the destination has to find the time first.

@@ -6,6 +6,7 @@
 #include "dialer.h"
 #include "dials.h"
 #include "junction.h"
+#include "trials.h"
 
 namespace arctic::relay {
 
@@ -13,7 +14,7 @@ class Exit : public FlowOwner {
  public:
   // `dialed` has the `ends` of the flows of all threads.
   Exit(Thread& thread, Directory& directory, Capacity& capacity, Links& links, Flows& flows, OwnHost& own_host, Dials& dialed,
-       Junction& junction)
+       Junction& junction, Trials& trials)
       : thread_(thread),
         directory_(directory),
         capacity_(capacity),
@@ -21,7 +22,8 @@ class Exit : public FlowOwner {
         flows_(flows),
         own_host_(own_host),
         dialed_(dialed),
-        junction_(junction) {}
+        junction_(junction),
+        trials_(trials) {}
 
   // Both answer false for a frame that the format does not allow.
   bool HandleOpen(Link* link, const uint8_t* payload, size_t length);
@@ -61,6 +63,7 @@ class Exit : public FlowOwner {
   OwnHost& own_host_;
   Dials& dialed_;
   Junction& junction_;
+  Trials& trials_;
   RuleBook rules_;
   SetAccess access_;
   Dialer dialer_;

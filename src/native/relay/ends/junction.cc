@@ -8,6 +8,7 @@ namespace arctic::relay {
 namespace {
 
 constexpr Address kLoopback{4, {127, 0, 0, 1}};
+constexpr uint8_t kOpened = 0xff;
 
 }  // namespace
 
@@ -46,11 +47,16 @@ void Junction::Report(int fd, int error) {
   send(fd, outcome, sizeof outcome, MSG_NOSIGNAL);
 }
 
-std::optional<int> Junction::Outcome(int fd) {
+void Junction::ReportOpened(int fd, int notes) { Report(fd, kOpened << 8 | notes); }
+
+std::optional<int> Junction::Outcome(int fd, uint8_t* notes) {
   uint8_t outcome[2];
   const ssize_t got = recv(fd, outcome, sizeof outcome, 0);
   if (got < 0 && (errno == EAGAIN || errno == EINTR)) return std::nullopt;
-  return got == sizeof outcome ? Load16(outcome) : ECONNRESET;
+  if (got != sizeof outcome) return ECONNRESET;
+  if (outcome[0] != kOpened) return Load16(outcome);
+  *notes |= outcome[1] & kAllNotes;
+  return 0;
 }
 
 }  // namespace arctic::relay

@@ -1,6 +1,6 @@
 // Joins two services at a hub. The exit dials the entry's listener over loopback, so each half is an ordinary flow that can
-// resume, move and be handed over. The entry's first two bytes on that connection are the outcome of the far exit's dial: 0 or an
-// errno.
+// resume, move and be handed over. The entry's first two bytes on that connection are the outcome of the far exit's dial: an
+// errno, or 0xff and the notes of its OPENED.
 #pragma once
 
 #include <atomic>
@@ -33,8 +33,9 @@ class Junction {
   void Forget(uint16_t port);
 
   static void Report(int fd, int error);
-  // Nothing while the outcome has not come.
-  static std::optional<int> Outcome(int fd);
+  static void ReportOpened(int fd, int notes);
+  // The errno or 0, and nothing while the outcome has not come.
+  static std::optional<int> Outcome(int fd, uint8_t* notes);
 
  private:
   std::atomic<uint16_t> listener_{0};

@@ -20,6 +20,8 @@ constexpr uint32_t kMostQueued = 4096;
 // A queued message takes about 1 KiB of it.
 constexpr uint32_t kSocketBuffer = 4 * 1024 * 1024;
 constexpr unsigned kBatch = 32;
+// MARK.service | MARK.sent, which a routing rule delivers to this host, and MARK.numberMask.
+constexpr uint32_t kDeliveredMark = 0x41100000, kNumberMask = 0x3fff;
 constexpr size_t kMessageHead = sizeof(nlmsghdr) + sizeof(nfgenmsg), kTcpHeader = 20, kIcmpHeader = 8;
 
 class Request {
@@ -60,6 +62,7 @@ bool DecodePacket(const uint8_t* packet, size_t length, Syn* syn) {
   open.destination_port = Load16(packet + header + 2);
   open.way.dscp = DscpOf(packet);
   syn->ttl = packet[six ? 7 : 8];
+  syn->acknowledged = Load32(packet + header + 8);
   syn->quoted = std::min(length, sizeof syn->quote);
   memcpy(syn->quote, packet, syn->quoted);
   return true;
@@ -91,12 +94,7 @@ bool SendUnreachable(const Syn& syn, int error) {
   uint8_t message[kIcmpHeader + sizeof syn.quote] = {static_cast<uint8_t>(six ? 1 : 3), static_cast<uint8_t>(code)};
   memcpy(message + kIcmpHeader, syn.quote, syn.quoted);
   // The kernel computes the checksum for ICMPv6 only.
-  if (!six) {
-    uint32_t sum = 0;
-    for (size_t at = 0; at < sizeof message; at += 2) sum += Load16(message + at);
-    while (sum > 0xffff) sum = (sum & 0xffff) + (sum >> 16);
-    Store16(message + 2, static_cast<uint16_t>(~sum));
-  }
+  if (!six) Store16(message + 2, InternetChecksum(message, sizeof message));
   const int fd = socket(six ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, six ? int{IPPROTO_ICMPV6} : int{IPPROTO_ICMP});
   if (fd < 0) return false;
   // The mark routes it as it would the SYN-ACK.
@@ -126,6 +124,7 @@ bool DecodeSyn(const uint8_t* message, size_t length, Syn* syn) {
     if (attribute.nla_type == NFQA_MARK && size >= 4) syn->mark = Load32(value);
     if (attribute.nla_type == NFQA_PACKET_HDR && size >= 4) {
       syn->id = Load32(value);
+      syn->forwarded = size >= sizeof(nfqnl_msg_packet_hdr) && value[offsetof(nfqnl_msg_packet_hdr, hook)] == NF_INET_FORWARD;
       numbered = true;
     }
   }
@@ -139,7 +138,7 @@ int SynQueue::Bind(uint16_t number) {
   SetBuffer(fd, SO_RCVBUFFORCE, SO_RCVBUF, kSocketBuffer);
   SetInt(fd, SOL_NETLINK, NETLINK_NO_ENOBUFS, 1);
   // With GSO the kernel does not compute a checksum that nobody reads.
-  const uint32_t flags = htonl(NFQA_CFG_F_FAIL_OPEN | NFQA_CFG_F_GSO);
+  const uint32_t flags = htonl(NFQA_CFG_F_GSO);
   std::vector<uint8_t> request;
   Request(NFQNL_MSG_CONFIG, number)
       .Add(NFQA_CFG_CMD, nfqnl_msg_config_cmd{NFQNL_CFG_CMD_BIND, 0, 0})
@@ -186,11 +185,42 @@ void SynQueue::Flush() {
   collecting_ = false;
 }
 
-void SynQueue::Accept(const Syn& syn) { Verdict(syn.id, NF_ACCEPT, 0); }
+// A forwarded packet cannot turn back, so a copy takes loopback. Its priority has the mark that its socket must get, because other
+// programs rewrite marks (src/rules/capture/forwarded.ts).
+bool SynQueue::SendToListener(Syn syn) {
+  const bool six = syn.open.source.width == 16;
+  std::optional<Descriptor>& raw = loopbacks_[six];
+  if (!raw || raw->fd() < 0) {
+    raw.emplace(socket(six ? AF_INET6 : AF_INET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, IPPROTO_RAW));
+    SetInt(raw->fd(), SOL_SOCKET, SO_MARK, kDeliveredMark);
+    // While the routing rule is missing, the copy must not leave this host.
+    setsockopt(raw->fd(), SOL_SOCKET, SO_BINDTODEVICE, "lo", 2);
+  }
+  SetInt(raw->fd(), SOL_SOCKET, SO_PRIORITY, static_cast<int>(syn.mark));
+  const size_t length = FinishSyn(syn.quote, syn.quoted);
+  sockaddr_storage to;
+  const socklen_t to_length = ToSockaddr(syn.open.destination, 0, &to);
+  return length > 0 && sendto(raw->fd(), syn.quote, length, 0, reinterpret_cast<sockaddr*>(&to), to_length) >= 0;
+}
+
+void SynQueue::Accept(const Syn& syn) {
+  if (!syn.forwarded) return Pass(syn);
+  return SendToListener(syn) ? Drop(syn) : Spill(syn, false);
+}
+
+void SynQueue::Pass(const Syn& syn) { Verdict(syn.id, NF_ACCEPT, 0); }
+
+void SynQueue::Spill(const Syn& syn, bool crowded) {
+  if (!syn.may_spill) return Drop(syn);
+  if (syn.forwarded) return Pass(syn);
+  // It is past routing. The chain runs again, drops it, and notes that the client's next SYN takes the tunnel.
+  Verdict(syn.id, NF_REPEAT, kSpilledMark | (crowded ? syn.mark & kNumberMask : 0));
+}
 
 void SynQueue::Drop(const Syn& syn) { Verdict(syn.id, NF_DROP, 0); }
 
 void SynQueue::Fail(const Syn& syn, int error) {
+  if (syn.may_spill && (error == kCrowdedError || error == kTunnelError)) return Spill(syn, error == kCrowdedError);
   // After a timeout or a blackhole route (EINVAL) the client repeats its SYN for as long as it would directly. After a change
   // of the service (ECONNABORTED) the repeated SYN takes the new path.
   if (error == ETIMEDOUT || error == EINVAL || error == ECONNABORTED || SendUnreachable(syn, error)) {

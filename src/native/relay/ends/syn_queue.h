@@ -2,14 +2,21 @@
 // src/rules/capture/admission.ts.
 #pragma once
 
+#include <errno.h>
+
+#include <optional>
 #include <vector>
 
-#include "../wire/frames.h"
+#include "../wire/sockets.h"
+#include "syn_packet.h"
 
 namespace arctic::relay {
 
-// MARK.refused of src/rules/state.ts.
-constexpr uint32_t kRefusedMark = 0x41a00000;
+// MARK.refused and MARK.spilled of src/rules/state.ts.
+constexpr uint32_t kRefusedMark = 0x41a00000, kSpilledMark = 0x41b00000;
+
+// Errors that send a waiting SYN through the tunnel: a relay is nearly full, or this connection is not for the relay.
+constexpr int kCrowdedError = ENFILE, kTunnelError = EXDEV;
 
 struct Syn {
   // The queue's number for the packet.
@@ -19,8 +26,13 @@ struct Syn {
   // Addresses and ports.
   Open open;
   uint8_t ttl = 0;
+  uint32_t acknowledged = 0;
+  // It waits behind the forward chain, on its way into a tunnel. Any other waits in input.
+  bool forwarded = false;
+  // The tunnel can carry its connection. Set by the entry.
+  bool may_spill = false;
   // The IP and TCP headers, which an ICMP error quotes.
-  uint8_t quote[80] = {};
+  uint8_t quote[kMaxSynHeaders] = {};
   size_t quoted = 0;
 };
 
@@ -29,7 +41,7 @@ bool DecodeSyn(const uint8_t* message, size_t length, Syn* syn);
 
 class SynQueue {
  public:
-  // A socket bound to that queue, or -errno. A full queue lets packets pass.
+  // A socket bound to that queue, or -errno. A full queue drops packets.
   static int Bind(uint16_t number);
 
   // Owns `fd`. The kernel drops the packets that still wait when it is closed.
@@ -41,18 +53,26 @@ class SynQueue {
   // Each SYN needs one verdict. From Read until Flush, verdicts are collected for one system call.
   std::vector<Syn> Read();
   void Flush();
+  // Gives the SYN to the relay's listener.
   void Accept(const Syn& syn);
+  // Leaves the SYN on its way.
+  void Pass(const Syn& syn);
   void Drop(const Syn& syn);
+  // Leaves the connection to the tunnel. `crowded`: also the next ones of its service.
+  void Spill(const Syn& syn, bool crowded);
   // Makes the client's connect(2) fail with `error`, or with ECONNREFUSED if no packet can express that error.
   void Fail(const Syn& syn, int error);
 
  private:
   void Verdict(uint32_t id, uint32_t verdict, uint32_t mark);
+  bool SendToListener(Syn syn);
 
   const int fd_;
   const uint16_t number_;
   std::vector<uint8_t> verdicts_;
   bool collecting_ = false;
+  // Raw sockets for IPv4 and IPv6, made on first use.
+  std::optional<Descriptor> loopbacks_[2];
 };
 
 }  // namespace arctic::relay

@@ -85,6 +85,7 @@ void Flows::Attach(Flow* flow, Link* link) {
   const Way way = flow->open.way;
   const Address source = std::exchange(flow->open.source, flow->service->config->ShownSource(flow->open));
   if (!link->session->resumes) flow->open.way = {};
+  if (!link->session->spills) flow->open.may_spill = false;
   const size_t length = EncodeOpen(flow->open, payload);
   flow->open.way = way;
   flow->open.source = source;
@@ -180,7 +181,9 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
+      if (length > kFlowLength && (!flow->link->session->spills || payload[kFlowLength] > kAllNotes)) return false;
       if (flow->connected()) return true;
+      if (length > kFlowLength) flow->notes = payload[kFlowLength];
       NoteOpened(flow);
       flow->owner->OnOpened(flow);
       return true;

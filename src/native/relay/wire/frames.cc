@@ -15,7 +15,7 @@ constexpr Range kLengths[] = {
     {1, 0},                                  // 0 is no type
     {1, kMaxPayload},                        // DATA
     {kOpenFixed + 4 + 4 + 1, kMaxOpen},      // OPEN
-    {kFlowLength, kFlowLength},              // OPENED
+    {kFlowLength, kFlowLength + 1},          // OPENED
     {kResetLength, kResetLength},            // RESET
     {kFlowLength, kFlowLength},              // FINISH
     {8, 8},                                  // PING
@@ -92,7 +92,7 @@ bool Open::IsLineTest() const {
 bool DecodeOpen(const uint8_t* payload, size_t length, Open* open) {
   if (length < kOpenFixed) return false;
   const uint8_t family = payload[4];
-  if ((family != 4 && family != 6) || payload[5] > 3) return false;
+  if ((family != 4 && family != 6) || payload[5] > 7) return false;
   const size_t width = family == 4 ? 4 : 16;
   const size_t id_length = payload[10];
   const bool resumable = (payload[5] & 1) != 0, has_way = (payload[5] & 2) != 0;
@@ -102,6 +102,7 @@ bool DecodeOpen(const uint8_t* payload, size_t length, Open* open) {
   if (has_way && (open->way.empty() || open->way.dscp > 63)) return false;
   open->id = resumable ? Load64(payload + length - sizeof open->id) : 0;
   if (resumable && open->id == 0) return false;
+  open->may_spill = (payload[5] & 4) != 0;
   open->flow = Load32(payload);
   open->destination_port = Load16(payload + 6);
   open->source_port = Load16(payload + 8);
@@ -118,7 +119,7 @@ size_t EncodeOpen(const Open& open, uint8_t* payload) {
   if (open.source.width != width || !IsServiceId(open.service)) return 0;
   Store32(payload, open.flow);
   payload[4] = width == 4 ? 4 : 6;
-  payload[5] = (open.id == 0 ? 0 : 1) | (open.way.empty() ? 0 : 2);
+  payload[5] = (open.id == 0 ? 0 : 1) | (open.way.empty() ? 0 : 2) | (open.may_spill ? 4 : 0);
   Store16(payload + 6, open.destination_port);
   Store16(payload + 8, open.source_port);
   payload[10] = static_cast<uint8_t>(open.service.size());

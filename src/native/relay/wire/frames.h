@@ -48,6 +48,8 @@ constexpr size_t kOpenFixed = 11, kWayLength = 3;
 constexpr size_t kMaxOpen = kOpenFixed + 16 + 16 + kMaxServiceId + kWayLength + sizeof(uint64_t);
 constexpr size_t kResetLength = 6;
 constexpr size_t kFlowLength = 4;
+// The notes of OPENED: a relay on the way is nearly full, and a firewall on the way decides for each client.
+constexpr uint8_t kNoteCrowded = 1, kNoteFiltered = 2, kAllNotes = 3;
 constexpr size_t kAckLength = 13, kResumeLength = 40, kMissingLength = 12, kLostLength = 8, kLineLength = 25, kCallLength = 10;
 
 // What Linux sends at once: 64 KiB without MAX_TCP_HEADER, which is at most 320, and one byte (net/core/sock.c, sk_setup_caps).
@@ -91,6 +93,8 @@ struct Open {
   // Names a resumable flow between its two agents. 0 for any other flow.
   uint64_t id = 0;
   Way way;
+  // The client's SYN still waits, so the tunnel can carry the connection instead.
+  bool may_spill = false;
 
   // A flow between the two agents themselves (src/line-test). It has neither client nor destination, and nothing is dialed.
   bool IsLineTest() const;

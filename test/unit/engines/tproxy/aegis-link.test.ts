@@ -75,6 +75,7 @@ t.test('handshake, PING and PONG', async (t) => {
       paths: false,
       rests: false,
       briefAcks: false,
+      spills: false,
     },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {
