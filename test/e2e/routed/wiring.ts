@@ -1,5 +1,4 @@
 /** Builds a company's offices in a lab. Its provider routes no private network. */
-import type { Test } from 'tap';
 import { createLab, type Lab } from '../../../ops/lab/lab.ts';
 import { addNamespaces } from '../../../ops/lab/namespaces.ts';
 import { execIn } from '../../../ops/lab/process.ts';
@@ -186,7 +185,11 @@ function wireVpn({ offices }: Company, { on, cable }: ReturnType<typeof createSc
   }
 }
 
-export async function buildOffices(t: Test, company: Company, line: 'routed' | 'none'): Promise<Lab> {
+export async function buildOffices(
+  t: { teardown(end: () => unknown): void },
+  company: Company,
+  line: 'routed' | 'none',
+): Promise<Lab> {
   const { offices } = company;
   const lab = await createLab({ sites: true, agents: offices.map(({ name }) => name) });
   t.teardown(() => lab.destroy());
