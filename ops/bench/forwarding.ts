@@ -1,10 +1,11 @@
 /**
  * Measures the cost of the rules. Two gateways have a plain firewall, and a service with `reject` and `keep_source` in each direction.
  *
- *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried|access] [--rounds=21] [--seconds=0.5]
+ *   node --import=tsx ops/bench/forwarding.ts [--part=unrouted|carried|access|forward] [--rounds=21] [--seconds=0.5]
  *
  * `unrouted` compares the kernel's time for a packet that no route matches with that of a gateway without Arctic. `carried` compares the
- * relay and the tunnel with the last release. `access` compares them with and without 1,000 access rules. Run it as root after `npm run build`.
+ * relay and the tunnel with the last release. `access` compares them with and without 1,000 access rules, and `forward` with and without
+ * `--forward-rules apply`. Run it as root after `npm run build`.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,8 +28,8 @@ const { values: options } = parseArgs({
   },
 });
 const { part, seconds } = options;
-if (part !== undefined && !['unrouted', 'carried', 'access'].includes(part))
-  throw new Error('--part takes unrouted, carried or access');
+if (part !== undefined && !['unrouted', 'carried', 'access', 'forward'].includes(part))
+  throw new Error('--part takes unrouted, carried, access or forward');
 const [tcp, udp] = [await compileTool('loadtool'), await compileTool('udptool')];
 /** The server behind the exit, and its second address on a link to the entry alone. */
 const [ROUTED, UNROUTED] = ['10.91.3.2', '192.0.2.9'];
@@ -80,6 +81,7 @@ async function connectSites(
   labs: Lab[],
   program: readonly string[],
   rules: readonly object[] = [],
+  appliesForwardRules = false,
 ): Promise<void> {
   const { lab, member, members } = await createCluster({ programOf: async () => program });
   labs.push(lab);
@@ -95,6 +97,8 @@ async function connectSites(
     await applied(members);
   }
   for (const rule of rules) await callerOf(member(0))('POST', '/v1/access-rules', rule);
+  for (const { identity } of appliesForwardRules ? members : [])
+    await callerOf(member(0))('PUT', `/v1/peers/${identity.peer_id}`, { forward_rules: 'apply' });
   await applied(members);
 }
 
@@ -160,6 +164,7 @@ try {
   for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()])
     await connectSites(labs, program);
   if (part === 'access') await connectSites(labs, arcticCommand(), ACCESS_RULES);
+  if (part === 'forward') await connectSites(labs, arcticCommand(), [], true);
   for (const lab of labs) await prepare(lab);
   // A new table tests the openers of flows for 3 s.
   await sleep(3_000);
@@ -169,6 +174,7 @@ try {
     LAST_RELEASE,
     'this tree',
     ...(part === 'access' ? ['with 1,000 rules'] : []),
+    ...(part === 'forward' ? ['with forward rules'] : []),
   ];
   if ((part ?? 'unrouted') === 'unrouted') await compare(UNROUTED_WORKS, labs, names);
   if (part !== 'unrouted') await compare(CARRIED_WORKS, labs.slice(1), names.slice(1));
