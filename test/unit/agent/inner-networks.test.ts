@@ -136,7 +136,11 @@ t.test("a site's network without a route stays off the uplinks, unless the site 
       guarded_exit: true,
       guarded_networks: { clients: [], servers: [], site },
     };
-    const { uplinks, inner_networks = [] } = ADJUST.firewall(() => firewall, { detours: new Map(), inner });
+    const parts = { firewall, tproxy: { entries: [] }, iptun: { peers: [] } };
+    const { uplinks, inner_networks = [] } = ADJUST.firewall((name) => parts[name], {
+      detours: new Map(),
+      inner,
+    });
     const blocked = inner_networks.some(({ cidr, routed }) => cidr === NEW && routed.length === 0);
     return [uplinks?.join(), blocked, unroutedNetworks([NEW], inner, hops).length > 0];
   }
