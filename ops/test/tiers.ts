@@ -145,6 +145,7 @@ const RELEASE = [
   'e2e/agent/crash',
   'e2e/firewalls/advice',
   'e2e/firewalls/invented',
+  'e2e/firewalls/programs',
   'e2e/history/any-host',
   'e2e/membership/closed-cluster',
   'e2e/membership/license',

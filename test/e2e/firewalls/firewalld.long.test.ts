@@ -27,7 +27,7 @@ t.test('firewalld', { timeout: 900_000 }, async (t) => {
   }
   const codes = async (host: string) => [...new Set((await findings(host)).map(({ code }) => code))];
   async function followAdvice(host: string): Promise<string> {
-    const commands = (await findings(host)).map(commandOf).join('\n').replaceAll('ZONE', 'work');
+    const commands = (await findings(host)).map(commandOf).join('\n');
     await sh(host, commands);
     t.strictSame(await findings(host), [], `${host} after ${commands}`);
     return commands;
@@ -56,8 +56,16 @@ t.test('firewalld', { timeout: 900_000 }, async (t) => {
   await site.serve('exit', 22);
   const { ask, gives } = await serve(lab);
   const service = await site.route(['10.91.0.0/20']);
-  t.match(await followAdvice('entry'), 'rich-rule');
-  t.notMatch(await followAdvice('exit'), 'rich-rule', 'an exit needs none');
+  for (const [index, host] of ['entry', 'exit'].entries()) {
+    await operator(cluster, index)(
+      'peers',
+      'update',
+      member(index).identity.peer_id,
+      '--forward-rules',
+      'apply',
+    );
+    t.notMatch(await followAdvice(host), '10.91.', 'the commands name no network');
+  }
   t.equal(await ask('udp', '10.91.3.1', 'server'), '10.91.3.2', 'the exit serves its own network');
   for (const protocol of ['tcp', 'udp'] as const) {
     await gives('10.91.3.1', protocol);
@@ -77,7 +85,7 @@ t.test('firewalld', { timeout: 900_000 }, async (t) => {
   const call = callerOf(member(0));
   await call('POST', `${service}/routes`, { routes: [{ priority: 1, dest_cidr: 'fd91:3::/64' }] });
   await call('POST', '/v1/cluster/sync', {});
-  t.match(await followAdvice('entry'), 'for net in fd91:3::/64;', 'a later route');
+  t.strictSame(await findings('entry'), [], 'a later route needs no command');
   for (const protocol of ['tcp', 'udp'] as const) await gives('fd91:3::1', protocol, 'fd91:3::2');
 
   await sh(
