@@ -7,6 +7,7 @@ import { PROMPT_MS, timesOfOutage } from './outage-times.ts';
 import type { RosterIndex } from './roster.ts';
 import { spanIndex } from './span-index.ts';
 import {
+  byStart,
   DETECTION_SPREAD_MS,
   distance,
   endOf,
@@ -61,6 +62,9 @@ interface Outage {
 /** The causes of a time in which a host had no working agent, the gravest first. */
 const AGENT_ENDS: readonly Cause[] = ['agent_crashed', 'agent_paused', 'agent_stopped'];
 
+/** The end of a silence is known to within this time. */
+const LOOK_MS = 1_000;
+
 const HOST_RESET = 'the host lost power, or was reset';
 
 const beginTogether = (a: Span, b: Span): boolean =>
@@ -76,9 +80,9 @@ const coincide = (a: Loss, b: Loss): boolean =>
     isNear(startOf(a.report.root), startOf(b.report.root)));
 
 /** A peer that was heard in between has had two outages. */
-function mayJoin(outage: Outage, span: Span | Loss): boolean {
+function mayJoin(outage: Outage, span: Span & Partial<Pick<Loss, 'beganBy'>>): boolean {
   const dated = [...outage.losses.filter(({ beganBy }) => beganBy), ...outage.downtimes];
-  const isDated = 'beganBy' in span && span.beganBy !== undefined && dated.length > 0;
+  const isDated = span.beganBy !== undefined && dated.length > 0;
   return isDated ? dated.some((one) => distance(one, span) === 0) : mayFollow(outage, span);
 }
 
@@ -213,14 +217,26 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     outageIndex.add(Object.assign(outage, spanOver([outage, span])));
     return outage;
   }
-  const at = (sites: readonly string[], span: Span | Loss): Outage | undefined =>
+  const at = (sites: readonly string[], span: Parameters<typeof mayJoin>[1]): Outage | undefined =>
     outageIndex
       .near(span, DETECTION_SPREAD_MS)
       .findLast((one) => one.sites.toSorted().join() === sites.toSorted().join() && mayJoin(one, span));
 
-  for (const { host, own, ...downtime } of downtimes) {
-    const { from, until } = downtime;
-    const outage = extend(at([host], { from, until }), [host], { from, until });
+  /** A crash is dated by the last mark, which may be as old as the end of the outage before. The last silence dates it better. */
+  function silenceBefore(host: string, { until }: Span): Loss | undefined {
+    const end = { from: until, until };
+    return (until === null ? [] : lossIndex.near(end, LOOK_MS))
+      .filter((one) => one.beganBy !== undefined && one.peers.includes(host))
+      .filter((one) => byStart(one, end) < 0 && distance(one, end) <= LOOK_MS)
+      .toSorted(byStart)
+      .at(-1);
+  }
+  for (const { host, own, ...recorded } of downtimes) {
+    const silence = recorded.cause === 'agent_crashed' ? silenceBefore(host, recorded) : undefined;
+    const isLater = silence !== undefined && byStart(recorded, silence) < 0;
+    const downtime = isLater ? { ...recorded, from: silence.from } : recorded;
+    const span = { from: downtime.from, until: downtime.until, beganBy: silence?.beganBy };
+    const outage = extend(at([host], span), [host], span);
     outage.downtimes.push(downtime);
     outage.reports.push(...own);
   }

@@ -168,6 +168,23 @@ t.test('a brief outage of one link blames neither end, because other hosts may h
   t.equal(headlineFor(104, 'depot', 'shop'), 'hq was cut off from shop and depot from 100 to 104');
 });
 
+t.test('a host that was heard between two crashes has had two outages', async (t) => {
+  const silence = (from: number, until: number) => ({
+    ...lost('depot', from, until),
+    began_by: time(from + 2),
+  });
+  const downtimes = [down('agent_crashed', 95, 108), down('agent_crashed', 108, 124)];
+  t.strictSame(
+    story({
+      hq: { conditions: [silence(100, 109), silence(115, 125)] },
+      depot: { downtimes },
+      shop: {},
+      dr: {},
+    }).incidents.map(({ from, until }) => [from, until]),
+    [[100, 109].map(time), [115, 125].map(time)],
+  );
+});
+
 t.test("a hub that takes a former member's name keeps its own faults", async (t) => {
   const hub = { name: 'hq', service: 'tills', is_whole: true };
   const uses = [{ service_id: 'stock', tcp: 'hq', tunnel: 'hq', from: time(0), until: null }];
