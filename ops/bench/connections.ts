@@ -88,7 +88,7 @@ try {
   const seconds = (performance.now() - begun) / 1_000;
   await report(Number(options.connections).toLocaleString('en'));
   let alive = 0;
-  for (const tell of clients) alive += await tell('echo', 1);
+  for (const tell of clients) alive += await tell('echo', 1, 60);
   console.log(
     `\n${failed} connections failed, and ${alive} answered at the end. Opening them took ${seconds.toFixed(0)} s.`,
   );

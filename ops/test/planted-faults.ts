@@ -21,6 +21,20 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/engines/tproxy/outages.test.ts',
   },
   {
+    name: 'an-exit-skips-its-forward-rules',
+    file: 'src/engines/tproxy/native-commands.ts',
+    text: 'filtered: service.filtered === true,',
+    replacement: 'filtered: false,',
+    test: 'test/e2e/routed/router.test.ts',
+  },
+  {
+    name: 'a-full-relay-refuses-connections',
+    file: 'src/engines/tproxy/relay-options.ts',
+    text: 'refuses: false',
+    replacement: 'refuses: true',
+    test: 'test/e2e/routed/router.test.ts',
+  },
+  {
     name: 'a-frozen-agent-reads-as-carried',
     file: 'src/agent/time-watch.ts',
     text: 'const MIN_PAUSE_MS = 5_000;',

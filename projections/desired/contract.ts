@@ -269,6 +269,8 @@ export interface DesiredFirewall {
   readonly inner_networks?: readonly InnerNetwork[];
   /** The interfaces that lead outside, and to no network of this site. Set likewise. */
   readonly uplinks?: readonly string[];
+  /** With `tunnels_signed`: this host's client networks. The tunnel would masquerade any other source. Set likewise. */
+  readonly signed_sources?: readonly Cidr[];
   /** Absent unless a rule denies something. */
   readonly access?: DesiredAccess;
   /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */

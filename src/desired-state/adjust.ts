@@ -22,6 +22,7 @@ export interface Circumstances {
   readonly defaults?: DefaultRoutes | undefined;
   /** The peers that lack the feature `tunneledTcp`. */
   readonly older?: readonly PeerId[];
+  readonly clientNetworks?: readonly Cidr[] | undefined;
 }
 
 type Configured = <N extends DesiredName>(name: N) => DesiredServices[N];
@@ -105,6 +106,7 @@ export const ADJUST: {
     const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);
     return {
       ...firewall,
+      ...(services.some((one) => one.tunnels_signed) && { signed_sources: now.clientNetworks ?? [] }),
       services: services.map((service) =>
         service.on_failure === 'direct' && detours.get(service.service_id)?.tcp.fault
           ? { ...service, rests: true }

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { Cidr, PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import { supports } from '../../events/features.ts';
 import type { Log } from '../../events/log/contract.ts';
@@ -126,6 +126,9 @@ export function createDesired(deps: DesiredDeps): Desired {
           inner,
           defaults,
           older: olderNow,
+          clientNetworks: projections.views.peers.get(projections.localPeer)?.client_networks as
+            | readonly Cidr[]
+            | undefined,
         });
         return { part, digest: digestOf(part) };
       },

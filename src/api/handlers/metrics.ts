@@ -227,7 +227,8 @@ export function metricEndpoints(app: App, context: ApiContext): void {
       const counts = await context.tunneledConnections?.().catch(() => undefined);
       if (counts === undefined) return;
       this.reset();
-      for (const [peer, count] of counts) this.inc({ peer, name: views.peers.get(peer as PeerId)?.name ?? '' }, count);
+      for (const [peer, count] of counts)
+        this.inc({ peer, name: views.peers.get(peer as PeerId)?.name ?? '' }, count);
     },
   });
   registerSilentSiteMetrics(context);

@@ -5,6 +5,7 @@
  * While a service is crowded, its first SYNs do so too.
  */
 
+import type { Cidr } from '../../../events/brand.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
@@ -22,6 +23,7 @@ import {
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { networkSets } from '../shared/network-sets.ts';
 import {
   accept,
   ifSigned,
@@ -99,57 +101,62 @@ export const noteSpill: NftRule = {
 /** Only the two ends have the key, so no proxy can accept such a connection. */
 export const ifSignedSyn: readonly NftRule[] = ifSigned(goTo('signed'));
 
-/** `signed`: the services whose tunnels keep a signature valid. `otherwise` counts the other signed connections. */
-export const compileSpill = (
+/** The tunnels of the services `signed` keep a signature valid for these `sources`. `otherwise` counts the other signed connections. */
+export function compileSpill(
   signed: readonly number[],
+  sources: readonly Cidr[],
   otherwise: readonly NftRule[],
-): { readonly sets: readonly NftSet[]; readonly chains: readonly NftChain[] } => ({
-  sets: [crowded, ...FAMILIES.map(spilled), marksSet(SIGNED, signed)],
-  chains: [
-    {
-      name: 'spill',
-      rules: [
-        { comment: 'tunneled', expressions: [...setCtLabel(LABEL.tunneled), ...unmark, accept] },
-        {
-          comment: 'without a label, its next packets would miss the tunnel',
-          expressions: [verdict('drop')],
-        },
-      ],
-    },
-    {
-      name: 'note_spill',
-      rules: [
-        ...FAMILIES.map((family) => ({
-          comment: `its ends, ${family}`,
-          expressions: [...loadEnds(family), renewInSet(spilled(family).name)],
-        })),
-        {
-          comment: 'its service',
-          expressions: [...loadNumber, compare('!=', hostWord(0)), ...loadNumber, renewInSet(crowded.name)],
-        },
-        { comment: 'the client repeats it', expressions: [verdict('drop')] },
-      ],
-    },
-    {
-      name: 'signed',
-      rules: [
-        ...(signed.length > 0
-          ? [{ comment: 'it may have a tunnel', expressions: [jumpTo('signed_route')] }]
-          : []),
-        ...otherwise,
-        { comment: 'directly', expressions: [accept] },
-      ],
-    },
-    {
-      name: 'signed_route',
-      rules: [
-        ...byFamily,
-        {
-          comment: 'its service keeps the addresses',
-          expressions: [loadMeta('mark'), lookupSet(SIGNED), ...matchCtStatus({ dnat: false }), spill],
-        },
-        { comment: 'any other service', expressions: [...matchClaimed, ...unmark] },
-      ],
-    },
-  ],
-});
+): { readonly sets: readonly NftSet[]; readonly chains: readonly NftChain[] } {
+  const own = networkSets(
+    'signed_sources',
+    sources.map((cidr) => ({ cidr })),
+  );
+  return {
+    sets: [...own.sets, crowded, ...FAMILIES.map(spilled), marksSet(SIGNED, signed)],
+    chains: [
+      {
+        name: 'spill',
+        rules: [
+          { comment: 'tunneled', expressions: [...setCtLabel(LABEL.tunneled), ...unmark, accept] },
+          {
+            comment: 'without a label, its next packets would miss the tunnel',
+            expressions: [verdict('drop')],
+          },
+        ],
+      },
+      {
+        name: 'note_spill',
+        rules: [
+          ...FAMILIES.map((family) => ({
+            comment: `its ends, ${family}`,
+            expressions: [...loadEnds(family), renewInSet(spilled(family).name)],
+          })),
+          {
+            comment: 'its service',
+            expressions: [...loadNumber, compare('!=', hostWord(0)), ...loadNumber, renewInSet(crowded.name)],
+          },
+          { comment: 'the client repeats it', expressions: [verdict('drop')] },
+        ],
+      },
+      {
+        name: 'signed',
+        rules: [
+          ...own.ifSource(jumpTo('signed_route')),
+          ...otherwise,
+          { comment: 'directly', expressions: [accept] },
+        ],
+      },
+      {
+        name: 'signed_route',
+        rules: [
+          ...byFamily,
+          {
+            comment: 'its service keeps the addresses',
+            expressions: [loadMeta('mark'), lookupSet(SIGNED), ...matchCtStatus({ dnat: false }), spill],
+          },
+          { comment: 'any other service', expressions: [...matchClaimed, ...unmark] },
+        ],
+      },
+    ],
+  };
+}

@@ -164,6 +164,7 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   const applies = desired.applies_forward_rules === true;
   const spill = compileSpill(
     marksOf(services.filter((service) => service.tunnels_signed)),
+    desired.signed_sources ?? [],
     hasGuard ? countRefused.signed : [],
   );
   const [toSocketMark, stamp] = [inputRules(hasInterfaces), options.stampsSyns ? [stampSyn] : []];

@@ -1,10 +1,10 @@
 """The programs of all hosts. Each line of input is a command in JSON, and gets a line of JSON. A host is the path of its namespace.
 
 ["serve", [[HOST, ADDRESS, PORT]...]]             each server answers with the client's address, and then echoes
-["probe", [[HOST, PROTOCOL, ADDRESS, PORT]...]]   begins all at once. Gives what each got: an address, an errno's name, or "timeout"
-["hold", [[HOST, "tcp", ADDRESS, PORT]...]]       the same, and keeps the connections open
-["echo", BYTES]                                   gives the number of held connections that return that many bytes, and closes all
-The protocol "signed" is TCP-MD5, to a port that "sign" has opened: ["sign", HOST, ADDRESS, PORT, CLIENT]
+["probe", FLOWS, SECONDS]                         begins all at once. Gives what each got: an address, an errno's name, or "timeout"
+["hold", FLOWS, SECONDS]                          the same, and keeps the connections open
+["echo", BYTES, SECONDS]                          gives the number of held connections that return that many bytes, and closes all
+A flow is [HOST, PROTOCOL, ADDRESS, PORT]. The protocol "signed" is TCP-MD5, to a port that "sign" has opened: ["sign", HOST, ADDRESS, PORT, CLIENT]
 """
 import asyncio, ctypes, errno, json, os, resource, socket, struct, sys
 
@@ -79,7 +79,7 @@ async def ask(keeps, seconds, host, protocol, address, port):
         return stage + errno.errorcode.get(getattr(error, 'errno', None), 'timeout')
 
 
-async def echo(size):
+async def echo(size, seconds):
     loop = asyncio.get_running_loop()
 
     async def one(s):
@@ -89,7 +89,7 @@ async def echo(size):
             while len(got) < size and (data := await loop.sock_recv(s, 65536)): got += data
         return got == sent
 
-    results = await asyncio.gather(*(asyncio.wait_for(one(s), 60) for s in held), return_exceptions=True)
+    results = await asyncio.gather(*(asyncio.wait_for(one(s), seconds) for s in held), return_exceptions=True)
     held.clear()
     return results.count(True)
 

@@ -125,12 +125,17 @@ async function play(t: Test, seed: number): Promise<void> {
     ).stdout
       .split('\n')
       .filter(Boolean).length;
+  const counted = async () =>
+    (await Promise.all(members.map((one) => callerOf(one)('GET', '/metrics'))))
+      .flatMap((text) => text.match(/(?<=^arctic_tunnel_tcp_connections_total\S+ )\d+/gm) ?? [])
+      .reduce((sum, one) => sum + Number(one), 0);
   const between = (from, to, family) => [from.name, 'tcp', to.address(family), OPEN[0]];
   const [client, server] = [hostIn(paris, 'lan'), hostIn(rome, 'lan')];
 
   async function overload(mode: string, signedPort: number): Promise<void> {
     const senders = [client, gatewayOf(paris), hostIn(hq, 'vlan')];
     const wrong: string[] = [];
+    const before = await counted();
     for (let count = 0; count < HELD; count += BATCH) {
       const [from, family] = [senders[(count / BATCH) % 3], FAMILIES[(count / BATCH) % 2]];
       const seen = await hold(Array(BATCH).fill(between(from, server, family)), 20);
@@ -143,7 +148,8 @@ async function play(t: Test, seed: number): Promise<void> {
     t.same([...new Set(wrong)], [], `${mode}: ${HELD} connections open, with their clients' addresses`);
     const accelerated = await relayed(rome);
     t.ok(accelerated > 200 && accelerated < HELD - 100, `${mode}: the relays carry ${accelerated} of them`);
-    t.equal(await tell('echo', 20_000), HELD, `${mode}: each returns its data`);
+    t.ok((await counted()) - before >= HELD - accelerated, `${mode}: the metric counts the others`);
+    t.equal(await tell('echo', 20_000, 60), HELD, `${mode}: each returns its data`);
 
     for (const family of FAMILIES)
       await tell('sign', pathOf(server.name), server.address(family), signedPort, client.address(family));
@@ -184,7 +190,7 @@ async function play(t: Test, seed: number): Promise<void> {
     async () => {
       await hold([between(client, server, 4)], 5);
       const count = await relayed(rome);
-      await tell('echo', 1);
+      await tell('echo', 1, 5);
       return count > 0;
     },
     30_000,
@@ -207,6 +213,15 @@ async function play(t: Test, seed: number): Promise<void> {
     t.same(differences, [], `the ${round} round agrees with the routed network`, { rules: scene.rules });
   }
   await overload('apply', SIGNED + 1);
+
+  const signed = [[client.name, 'signed', server.address(4), SIGNED]];
+  t.same(await hold(signed, 10), [client.address(4)], 'a connection is open in the tunnel');
+  await callerOf(members[0])('POST', '/v1/access-rules', { action: 'deny', from: ['all'], to: ['all'] });
+  await applied(members);
+  const tracked = async () => (await lab.exec(paris.name, ['conntrack', '-L'])).stdout;
+  await eventually('conntrack forgets it', async () => !/ESTABLISHED.* dport=179 /.test(await tracked()));
+  t.equal(await tell('echo', 1, 1), 0, 'an access rule ends it');
+  t.same(await probe(signed, 2), ['EHOSTUNREACH'], 'and refuses the next one');
   t.notMatch(
     (await lab.exec('core', ['nft', 'list table inet line'])).stdout,
     /packets [1-9]/,
