@@ -172,8 +172,11 @@ export function outagesOf({ accounts }: Evidence, roster: RosterIndex, reports: 
     // Gossip may notice a short outage only near its end.
     const isNoticedLate = (one: Loss) =>
       endTogether(one, loss) && (one.isSilent || one.until === null || isNear(startOf(one), startOf(loss)));
+    // Silences are dated exactly, so two that share no time are two outages.
+    const isApart = (one: Loss) => one.beganBy && loss.beganBy && distance(one, loss) > 0;
     return lossIndex
       .near(onset, MAX_ONSET_MS)
+      .filter((one) => !isApart(one))
       .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
   }
   function isIsolated(site: string, when: Span, around: readonly Loss[]): boolean {

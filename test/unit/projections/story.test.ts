@@ -168,6 +168,23 @@ t.test('a brief outage of one link blames neither end, because other hosts may h
   t.equal(headlineFor(104, 'depot', 'shop'), 'hq was cut off from shop and depot from 100 to 104');
 });
 
+t.test('two branches that fail in turn do not make the hub look cut off', async (t) => {
+  const silence = (peer: string, from: number) => ({
+    ...lost(peer, from, from + 7),
+    began_by: time(from + 2),
+  });
+  const { incidents } = story({
+    hq: { conditions: [silence('shop', 100), silence('depot', 111)] },
+    shop: { downtimes: [down('agent_crashed', 95, 106)] },
+    depot: { conditions: [silence('hq', 111)] },
+    dr: {},
+  });
+  t.strictSame(
+    incidents.map(({ sites }) => sites),
+    [['shop'], ['depot']],
+  );
+});
+
 t.test('a host that was heard between two crashes has had two outages', async (t) => {
   const silence = (from: number, until: number) => ({
     ...lost('depot', from, until),
