@@ -50,6 +50,8 @@ export interface ReconciliationDeps {
 
 /** The longest time for which a failing firewall holds up the TCP engine. It stays below CONFIGURE_LIMIT_MS of handover.ts. */
 const FIREWALL_WAIT_MS = 5_000;
+/** The same for the tunnel. A peer's connection waits 5 s for its verdict. */
+const TUNNEL_WAIT_MS = 3_000;
 
 /** Wires the four reconcilers: each one's part of the desired state, and the changes that wake it. */
 export function createReconciliation(settings: Settings, deps: ReconciliationDeps): Reconcilers {
@@ -83,6 +85,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     engine,
     desired: () => desired.part('tproxy'),
     awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
+    awaitTunnel: () => Promise.race([reconcilers.applied('iptun'), pause(TUNNEL_WAIT_MS)]),
     endpointOf: endpointFor('tproxy_port'),
     apiPortOf: (peer) => deps.gossip.apiPort(peer, dataEndpointOf(peer)?.host ?? ''),
     pathsOf,

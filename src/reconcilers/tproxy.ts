@@ -32,6 +32,8 @@ export interface TproxyDeps {
   readonly masquerades?: () => readonly Masquerade[];
   /** Resolves once the firewall has applied the log, or has had its time. */
   readonly awaitFirewall?: () => Promise<void>;
+  /** The same for the tunnel. */
+  readonly awaitTunnel?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
   readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
   readonly apiPortOf?: (peer: PeerId) => number | undefined;
@@ -139,12 +141,13 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
       const transparentIn = ({ exits }: TproxyConfig) => exits.filter((one) => one.fullyTransparent);
       const before = new Set(transparentIn(deps.engine.configured()).map((one) => one.serviceId));
       const added = transparentIn(config).filter((one) => !before.has(one.serviceId));
-      if (added.length > 0) {
+      const settles = changesTrials(deps.engine.configured(), config);
+      if (added.length > 0 || settles) {
         // A transparent dial waits for its rules. Without them a server on this host would inherit the agent's mark, and its
         // answers would leave unencrypted once conntrack forgets the connection.
         const exits = config.exits.map((one) => (added.includes(one) ? { ...one, allowed: [] } : one));
-        deps.engine.configure({ ...config, exits });
-        await deps.awaitFirewall?.();
+        deps.engine.configure({ ...config, exits, ...(settles && { settling: true }) });
+        await Promise.all([added.length > 0 && deps.awaitFirewall?.(), settles && deps.awaitTunnel?.()]);
       }
       deps.engine.configure(config);
     },
@@ -164,6 +167,16 @@ const compareDigests = (item: string, desired: Digested, observed: Digested) =>
 
 const isSameExit = (a: TproxyExit, b: TproxyExit): boolean =>
   isSameRoutes(a.allowed, b.allowed) && describeService(a) === describeService(b);
+
+/** With forward rules, a trial SYN needs the tunnel's device and rules for its route. */
+function changesTrials(before: TproxyConfig, after: TproxyConfig): boolean {
+  const known = new Map(before.exits.map((one) => [one.serviceId, one]));
+  return after.exits.some((one) => {
+    const last = known.get(one.serviceId);
+    const isSame = last !== undefined && (last === one || isSameExit(last, one));
+    return one.filtered && (!isSame || before.hub?.digest !== after.hub?.digest);
+  });
+}
 
 /** Megabits are 10^6 bits, as for every link speed. */
 const toService = (service: DesiredTproxyService): TproxyService => ({

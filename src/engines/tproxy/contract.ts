@@ -116,6 +116,8 @@ export interface TproxyAccess {
 export interface TproxyConfig {
   readonly access?: TproxyAccess;
   readonly hub?: TproxyHub;
+  /** The new connections of peers wait, because the tunnel's rules cannot judge them yet. */
+  readonly settling?: true;
   readonly entries: readonly TproxyService[];
   readonly exits: readonly TproxyExit[];
   readonly peers: readonly TproxyPeer[];

@@ -252,9 +252,9 @@ export function createTproxyEngine(
     return event.kind === 'dial' || event.kind === 'suspended';
   }
 
-  function sendRules({ exits, hub }: TproxyConfig): void {
+  function sendRules({ exits, hub, settling }: TproxyConfig): void {
     const wanted = hub ? [...exits, { serviceId: '', allowed: hub.routes }] : exits;
-    command({ kind: 'setRules', services: changedRules(ruled, wanted) });
+    command({ kind: 'setRules', services: changedRules(ruled, wanted), settling: settling === true });
     ruled = wanted;
   }
 

@@ -13,7 +13,7 @@ type Rules = ReturnType<typeof relayRules>;
 interface Commands {
   limits: RelayLimits & { ownMark: number; aegis: boolean };
   configure: { entries: Service[]; exits: Service[]; peers: ReturnType<typeof relayPeer>[] };
-  setRules: { services: ReturnType<typeof changedRules> };
+  setRules: { services: ReturnType<typeof changedRules>; settling: boolean };
   setAccess: ReturnType<typeof relayAccess>;
   setSession: {
     id: Buffer;

@@ -185,7 +185,7 @@ inline void Read(Fields& in, ResetFlows& to) {
 }
 
 inline void Read(Fields& in, Configure& to) { in("entries", to.entries)("exits", to.exits)("peers", to.peers); }
-inline void Read(Fields& in, SetRules& to) { in("services", to.services); }
+inline void Read(Fields& in, SetRules& to) { in("services", to.services)("settling", to.settling); }
 inline void Read(Fields& in, NoSession& to) { in("id", to.id); }
 inline void Read(Fields& in, Retire& to) { in("id", to.id)("peerId", to.peer)("removed", to.removed); }
 inline void Read(Fields& in, Listen& to) { in("fd", to.fd)("captured", to.captured)("port", to.port); }

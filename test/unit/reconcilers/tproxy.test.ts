@@ -19,7 +19,11 @@ const service = (n: number, settings: Partial<DesiredTproxyService> = {}): Desir
   ...settings,
 });
 
-function setup(desired: Omit<DesiredTproxy, 'routes'>, awaitFirewall = async () => {}) {
+function setup(
+  desired: Omit<DesiredTproxy, 'routes'>,
+  awaitFirewall = async () => {},
+  awaitTunnel = async () => {},
+) {
   let config: TproxyConfig = { entries: [], exits: [], peers: [] };
   const hosts = new Map([
     [peer(1), '10.0.0.1'],
@@ -36,6 +40,7 @@ function setup(desired: Omit<DesiredTproxy, 'routes'>, awaitFirewall = async () 
     },
     desired: () => ({ ...state.desired, routes }),
     awaitFirewall,
+    awaitTunnel,
     endpointOf: (id) => {
       const host = hosts.get(id);
       return host === undefined ? undefined : { host, port: 61_000 };
@@ -125,3 +130,19 @@ t.test('a transparent exit dials only once the firewall has its rules', async (t
   await pass();
   t.strictSame(meanwhile, [[]], 'it has waited once, and has allowed nothing meanwhile');
 });
+
+t.test(
+  "with forward rules, a changed exit holds new connections until the tunnel's rules stand",
+  async (t) => {
+    const during: unknown[] = [];
+    const exits = [service(2, { filtered: true })];
+    const { pass, state, configured } = setup({ entries: [], exits }, undefined, async () => {
+      during.push(configured().settling);
+    });
+    await pass();
+    t.same([during, configured().settling], [[true], undefined]);
+    state.desired = { entries: [service(1)], exits };
+    await pass();
+    t.same(during, [true], 'a new entry holds none');
+  },
+);

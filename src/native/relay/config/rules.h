@@ -98,6 +98,8 @@ using ServiceRules = std::pair<std::string, std::shared_ptr<const Rules>>;
 // Replaces the rules of these services, by id.
 struct SetRules {
   std::vector<ServiceRules> services;
+  // The tunnel's device and table may not have these rules yet, so no trial SYN can be trusted.
+  bool settling = false;
 };
 
 // The rules in force on one thread.

@@ -102,6 +102,7 @@ bool Exit::HasDialed(int fd, const std::string& peer) const {
 
 void Exit::Set(const SetRules& change) {
   rules_.Set(change);
+  settling_ = change.settling;
   ServeEarly();
 }
 
@@ -114,7 +115,7 @@ const char* Exit::LoopOf(const Open& open, const Ruling& ruling) {
   return ruling.onward != 0 && open.way.hubs >= kMostHubs ? "hubs" : nullptr;
 }
 
-// False while it has to wait: for a route that allows it, or for the verdict of this host.
+// False while it has to wait: for a route that allows it, for the tunnel's rules, or for the verdict of this host.
 bool Exit::ServeOpen(Link* link, Open* given) {
   if (!Allowed(link, *given)) return false;
   if (given->IsLineTest()) {
@@ -127,6 +128,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
     Refuse(link, EACCES);
     return true;
   }
+  if (settling_) return false;
   const std::optional<Ruling> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();

@@ -66,6 +66,7 @@ class Exit : public FlowOwner {
   Trials& trials_;
   RuleBook rules_;
   SetAccess access_;
+  bool settling_ = false;
   Dialer dialer_;
   LinkSet early_;
 };

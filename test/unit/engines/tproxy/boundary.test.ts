@@ -103,6 +103,7 @@ t.test('a malformed command throws, and names its field', async (t) => {
   const route = { width: 4, source: 255, destination: 8, keys: Buffer.of(10, 0, 0, 0), choices: Buffer.of() };
   const rules = (change: object) => ({
     kind: 'setRules',
+    settling: false,
     services: [{ serviceId: 'svc', rules: [{ ...route, ...change }] }],
   });
   t.equal(relay.relayCommand(slot, rules({})), 0);
