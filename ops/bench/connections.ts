@@ -15,7 +15,7 @@ import { applied } from '../../test/e2e/scenes/barrier.ts';
 import { callerOf, eventually, type Member } from '../../test/e2e/scenes/cluster.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import { namespacePath } from '../lab/namespaces.ts';
-import { execIn } from '../lab/process.ts';
+import { execIn, spawnIn } from '../lab/process.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
@@ -56,7 +56,8 @@ try {
   await applied(members);
 
   const [near, far] = [namespaceOf(lab, client.name), namespaceOf(lab, server.name)];
-  execIn(far, [tool, 'serve', '80'], {}).catch(() => undefined);
+  const serving = spawnIn(far, [tool, 'serve', '80'], `${lab.directory}/loadtool.log`);
+  scope.teardown(() => serving.stop());
   const download = async (): Promise<number> =>
     JSON.parse((await execIn(near, [tool, 'down', server.address(4), '80', '1', '2'], {})).stdout).mbit;
   async function report(when: string): Promise<void> {

@@ -3,7 +3,7 @@
  * Run as root after `npm run build`: `node --import=tsx ops/bench/first-byte.ts`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
+import { callerOf, createCluster, eventually } from '../../test/e2e/scenes/cluster.ts';
 import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
@@ -22,7 +22,8 @@ const LINKS: readonly (LabOptions & { readonly name: string; readonly fetches: n
 const [ROUTED, DIRECT] = ['10.94.0', '10.94.1'];
 
 const tool = await compileTool('loadtool');
-const programs = [await releaseCommand(LAST_RELEASE), arcticCommand()];
+/** The third has `--forward-rules apply`. */
+const programs = [await releaseCommand(LAST_RELEASE), arcticCommand(), arcticCommand()];
 
 /** The median, in milliseconds. */
 async function fetch(lab: Lab, address: string, count: number): Promise<number> {
@@ -31,13 +32,17 @@ async function fetch(lab: Lab, address: string, count: number): Promise<number> 
 }
 
 console.log(`${describeMachine()}\n\nMilliseconds, medians of ${ROUNDS} rounds\n`);
-console.log('| round trip | destination | direct | release | this tree |\n|---|---|---|---|---|');
+console.log(
+  '| round trip | destination | direct | release | this tree | with forward rules |\n|---|---|---|---|---|---|',
+);
 for (const { name, fetches, ...options } of LINKS) {
   const labs: Lab[] = [];
   try {
     for (const program of programs) {
-      const { lab, member } = await createCluster({ ...options, programOf: async () => program });
+      const { lab, member, members } = await createCluster({ ...options, programOf: async () => program });
       labs.push(lab);
+      for (const { identity } of labs.length === 3 ? members : [])
+        await callerOf(member(0))('PUT', `/v1/peers/${identity.peer_id}`, { forward_rules: 'apply' });
       const { route, sh } = siteOf(lab, member(0), member(1));
       await sh('server', `ip route add local ${ROUTED}.0/23 dev lo`);
       await sh('exit', `ip route add ${ROUTED}.0/23 via ${lab.host('server').address.ipv4}`);
