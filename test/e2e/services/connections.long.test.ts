@@ -66,8 +66,13 @@ t.test(
 
     await drop('client', 'tcp sport 2000-9000');
     const flood = Array.from({ length: 5_000 }, (_, index) => dial(path('client'), SERVER, 2_000 + index));
-    await eventually('the kernel sends cookies', async () =>
-      /Sent +[1-9]/.test(await sh('entry', 'nstat -saz TcpExtSyncookiesSent')),
+    await eventually('the relay leaves the flood to the tunnel', async () =>
+      /expires/.test(await sh('entry', 'nft list set inet arctic spilled_ipv4')),
+    );
+    t.match(
+      await sh('entry', 'nstat -saz TcpExtSyncookiesSent'),
+      /Sent +0/,
+      'the entry answers none unchecked',
     );
     t.same(
       [await ask(SERVER, 80), await ask('fd91:3::2', 80), await ask(SERVER, 81, 'entry')],
