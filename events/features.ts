@@ -56,6 +56,7 @@ export const FEATURES = {
   hubWithoutLan: { since: '1.11.0', title: 'a hub without networks' },
   tunneledTcp: { since: '1.11.0', title: 'TCP through the tunnel' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
+  pairCheck: { since: '1.11.0', title: 'the readiness check for a pair of gateways' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 
 export type Feature = keyof typeof FEATURES;

@@ -235,7 +235,7 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
     line?.text,
     service && `While a site is unreachable, traffic to it ${whileDown(service.onFailure)}.`,
     sharedAddress &&
-      `Traffic follows the gateway that holds ${sharedAddress}. To set up keepalived, see sites.md in the manual.`,
+      `Traffic follows the gateway that holds ${sharedAddress}. 'arctic sites keepalived ${shellWord(name)}' prints keepalived.conf.`,
     local && `Local only, and not connected to other sites: ${briefly(local)}.`,
     leftOut.length > 0 && {
       label: '',

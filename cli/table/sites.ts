@@ -118,6 +118,36 @@ export const SITES: Group = {
       load: async () => (await commands()).remove,
     },
     {
+      name: 'sites keepalived',
+      summary: "Print keepalived.conf for a site's two gateways.",
+      description:
+        'With this file, the shared address moves only when its gateway fails or loses its uplink. It stays there when the other gateway recovers.',
+      args: [SITE],
+      flags: [
+        {
+          name: 'gateway',
+          type: 'text',
+          value: 'PEER',
+          summary: 'The gateway that the file is for (default: this host, or else both).',
+          completes: 'peer',
+        },
+        {
+          name: 'also',
+          type: 'list',
+          value: 'IP,...',
+          summary: "The router addresses of the site's other LANs, which move with the shared address.",
+        },
+      ],
+      examples: [
+        {
+          line: 'arctic sites keepalived paris > /etc/keepalived/keepalived.conf',
+          says: 'on each gateway of paris',
+        },
+      ],
+      json: { none: 'a file for keepalived' },
+      load: async () => (await import('../commands/keepalived.ts')).keepalived,
+    },
+    {
       name: 'sites release',
       changes: true,
       summary: 'Stop blocking networks that have left a site.',

@@ -163,6 +163,7 @@ const RELEASE = [
   'e2e/topologies/chain',
   'e2e/topologies/dial-only',
   'e2e/topologies/exit-behind-nat',
+  'e2e/topologies/keepalived',
   'e2e/topologies/star',
   'kernel/engines/narrow-hop',
   'kernel/engines/resume-storm',

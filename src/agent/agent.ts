@@ -20,6 +20,7 @@ import { startEngines } from './engines.ts';
 import { wireFallbacks } from './fallbacks.ts';
 import { wireHandover } from './handover.ts';
 import { wireMeasurements } from './measurements.ts';
+import { createPair, type Pair } from './pair.ts';
 import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
@@ -91,7 +92,13 @@ async function assemble(
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
   const silences = wireSilences(core, engines, enforcement.record);
-  const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths);
+  const pair: Pair = createPair({
+    ...core,
+    gossip: peering.gossip,
+    detours: enforcement.failover.inForce,
+    address: () => sharedAddress.current(),
+  });
+  const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths, pair);
 
   const { identity, version, damper } = core;
   const run = createRunRecord(prepareMarks(settings, identity.peerId), {
@@ -134,6 +141,7 @@ async function assemble(
     await undo.start('failover', enforcement.failover);
     await undo.start('watch of the paths', paths);
     await undo.start('watch of the shared address', sharedAddress);
+    await undo.start('watch of the pair', pair);
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

@@ -22,6 +22,7 @@ import type { Decisions } from './decisions.ts';
 import type { Enforcement } from './enforcement.ts';
 import type { Engines } from './engines.ts';
 import { createLogLevel } from './logging.ts';
+import type { Pair } from './pair.ts';
 import type { Peering } from './peering.ts';
 import { wayBackHost } from './way-back-host.ts';
 
@@ -48,6 +49,7 @@ export function wireApi(
   { executor }: Decisions,
   measurements: Measurements,
   paths: Paths,
+  pair: Pair,
 ) {
   const { platform, settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
@@ -153,6 +155,7 @@ export function wireApi(
       tunnels: tunnel,
       measurements,
       paths,
+      pair: pair.current,
       lineTester,
       wayBack: wayBackHost(sockets.addon),
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),

@@ -155,6 +155,7 @@ export function factsOf(context: ApiContext): Facts {
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
     siteFacts,
+    pair: context.pair?.()?.facts ?? null,
     uplinks: uplinkFacts(context),
     retained: traffic.retained,
     clones: context.peerSide.clones(),

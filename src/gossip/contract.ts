@@ -33,6 +33,10 @@ export interface Gossip {
   previewPeer(address: string, context: Author, invitation?: string): Promise<MergePreview>;
   /** The private routes of this host or of a member. Undefined if the member does not answer. */
   routedNetworksOf(peer: PeerId): Promise<readonly RoutedNetwork[] | undefined>;
+  /** The sites that the other gateway of this site cannot reach. Undefined if it does not answer in time. */
+  missedSitesOf(partner: PeerId, timeoutMs: number): Promise<readonly string[] | undefined>;
+  /** Sets this host's answer to that question. Undefined refuses the asker. */
+  serveMissedSites(source: (asker: PeerId) => readonly string[] | undefined): void;
   /** The member whose log this host waits for, while it is joining. */
   joiningThrough(): PeerId | undefined;
   /** Keeps an address of a member for this host alone, and tries it. Gives the reason if the member has not proved its key there. */

@@ -151,6 +151,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();
   let isStopped = false;
+  let missedSites: MachineDeps['missedSites'];
   const machine: Machine = createMachine(
     {
       heartbeat,
@@ -197,6 +198,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),
+      missedSites: (asker) => missedSites?.(asker),
       ...(deps.routedNetworks && { routedNetworks: deps.routedNetworks }),
       ...(deps.copies && { copies: deps.copies }),
       ...(deps.rewind && { rewind: deps.rewind }),
@@ -272,6 +274,19 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     witness: (timeoutMs) => within(timeoutMs, machine.witness),
     copy: (peer, timeoutMs) => within(timeoutMs, (done) => machine.copy(peer, done)),
+    serveMissedSites(source) {
+      missedSites = source;
+    },
+    async missedSitesOf(peer, timeoutMs) {
+      let sites: readonly string[] | undefined;
+      await within(timeoutMs, (done) =>
+        machine.askMissedSites(peer, (answer) => {
+          sites = answer;
+          done();
+        }),
+      );
+      return sites;
+    },
     async routedNetworksOf(peer) {
       if (peer === identity.peerId) return deps.routedNetworks?.();
       let networks: readonly RoutedNetwork[] | undefined;

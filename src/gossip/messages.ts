@@ -240,6 +240,8 @@ export const Request = Type.Union([
   Type.Object({ kind: Type.Literal('bye') }),
   /** Asks the hub for its private routes (machine/routed-networks.ts). */
   Type.Object({ kind: Type.Literal('routes') }),
+  /** Asks the other gateway of the sender's site which sites it cannot reach (src/health/pair.ts). */
+  Type.Object({ kind: Type.Literal('missed_sites') }),
   /** These two travel in a CONNECT request (held/connections.ts). */
   Type.Object({ kind: Type.Literal('park'), generation: Type.String({ pattern: '^[0-9a-f]{16}$' }) }),
   Type.Object({ kind: Type.Literal('splice'), target: PeerIdField }),
@@ -263,6 +265,10 @@ export const Reply = Type.Union([
   Type.Object({ kind: Type.Literal('ack'), have: Type.Array(Type.Tuple([PeerIdField, Seq])) }),
   Type.Object({ kind: Type.Literal('events'), ...Parcel.properties }),
   Type.Object({ kind: Type.Literal('routed'), networks: Type.Array(Routed, { maxItems: MAX_ROUTED }) }),
+  Type.Object({
+    kind: Type.Literal('missed_sites'),
+    sites: Type.Array(Type.String({ maxLength: 64 }), { maxItems: 10_000 }),
+  }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
   /** `PageAnswer` of events/audit/copies.ts. */

@@ -38,6 +38,8 @@ export interface Facts {
   /** Only the agent can tell. */
   readonly routeGaps?: RouteGaps;
   readonly siteFacts?: SiteFacts;
+  /** Null unless this host is one of two gateways with a shared address. */
+  readonly pair?: PairFacts | null;
   readonly ports?: readonly PortFacts[];
   readonly settings?: SettingsFacts;
   readonly agent?: AgentFacts;
@@ -697,6 +699,16 @@ export interface SiteFacts {
     'outer' | 'inner',
     { readonly cidr: string; readonly owner: { readonly name: string; readonly isSite: boolean } }
   >[];
+}
+
+/** No gateway holds the shared address, its last holder is down, or both hold it. */
+export type PairFault = 'unheld' | 'abandoned' | 'doubled';
+
+export interface PairFacts {
+  readonly site: string;
+  readonly address: string;
+  readonly partner: string;
+  readonly fault: PairFault | undefined;
 }
 
 export interface AccessFacts {

@@ -26,14 +26,17 @@ export function createSharedAddressWatch({ host, clock, site, report, logger }: 
   let isDue = false;
   let failures = 0;
 
+  function stateOf({ id, gateways, shared_address }: SiteView) {
+    const isHeld = host
+      .current()
+      .addresses.some(({ cidr }) => canonicalIp(cidr.slice(0, cidr.indexOf('/'))) === shared_address);
+    return { isHeld, state: `${id} ${gateways} ${isHeld}` };
+  }
+
   /** Gives the time to pause. */
-  async function check({ id, gateways, shared_address }: SiteView): Promise<number> {
+  async function check(own: SiteView): Promise<number> {
     try {
-      const { addresses } = host.current();
-      const isHeld = addresses.some(
-        ({ cidr }) => canonicalIp(cidr.slice(0, cidr.indexOf('/'))) === shared_address,
-      );
-      const state = `${id} ${gateways} ${isHeld}`;
+      const { isHeld, state } = stateOf(own);
       if (state === reported || unwatch === undefined) return 0;
       // A report without an answer may have been taken.
       reported = undefined;
@@ -70,6 +73,11 @@ export function createSharedAddressWatch({ host, clock, site, report, logger }: 
   return {
     /** The site may have changed. */
     review,
+    current() {
+      const own = site();
+      const now = own && stateOf(own);
+      return { holdsAddress: now?.isHeld === true, isReported: now !== undefined && now.state === reported };
+    },
     start(): void {
       unwatch = host.subscribe(review);
       review();

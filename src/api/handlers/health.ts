@@ -32,6 +32,7 @@ export function healthEndpoints(app: App, context: ApiContext): void {
   app.get('/readyz', { schema: { querystring: ReadinessQuery } }, (request, reply) => {
     const checks = [...readiness(readinessFacts(context))];
     if (request.query.exits) checks.push(exitsCheck(context));
+    if (request.query.pair) checks.push(context.pair?.()?.check ?? { ...exitsCheck(context), name: 'pair' });
     const ready = checks.every((check) => check.ok);
     return reply.code(ready ? 200 : 503).send({
       status: ready ? 'ok' : 'unavailable',

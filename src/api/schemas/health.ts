@@ -21,6 +21,12 @@ export const ReadinessQuery = Type.Object({
       description: 'Also fail while a service that enters at this host cannot reach any of its exits.',
     }),
   ),
+  pair: Type.Optional(
+    Type.Boolean({
+      description:
+        "Also fail while the site's other gateway should have the shared address: it reaches more sites, or this one reaches none. On a host that is not one of two gateways, the same as `exits`.",
+    }),
+  ),
 });
 export const Readiness = Type.Object(
   {

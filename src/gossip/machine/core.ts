@@ -56,6 +56,8 @@ export interface MachineDeps {
   readonly uplinkHosts?: (peer: PeerId) => readonly { readonly ip: string; readonly standby: boolean }[];
   /** Reads this host's routing tables. */
   readonly routedNetworks?: () => Promise<readonly RoutedNetwork[]>;
+  /** The sites that this gateway cannot reach. Undefined unless the asker is its partner. */
+  readonly missedSites?: (asker: PeerId) => readonly string[] | undefined;
   /** Heartbeats carry the results of standby probes in both directions. */
   readonly standbys?: {
     resultsFor(peer: PeerId): readonly StandbyResult[];

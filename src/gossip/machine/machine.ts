@@ -92,6 +92,8 @@ export interface Machine {
   copy(peer: PeerId, done: () => void): void;
   /** Asks a peer for its private routes. `done` gets nothing if it does not answer. */
   askRoutes(peer: PeerId, done: (networks?: readonly RoutedNetwork[]) => void): void;
+  /** `done` gets nothing if the peer does not answer. */
+  askMissedSites(peer: PeerId, done: (sites?: readonly string[]) => void): void;
   /** A job like those of `MachineDeps.write`. */
   handling(request: PeerRequest): Work<PeerResponse>;
   observed(peer: PeerId): PeerObservation;
@@ -583,6 +585,14 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const link = running ? links.get(peer) : undefined;
       if (link === undefined) done();
       else routed.ask(link, done);
+    },
+    askMissedSites(peer, done) {
+      const link = running ? links.get(peer) : undefined;
+      if (link === undefined) done();
+      else
+        call(link, { kind: 'missed_sites' }, (result) =>
+          done(result.ok && result.reply.kind === 'missed_sites' ? result.reply.sites : undefined),
+        );
     },
     *handling(request) {
       if (running && !leaving) return yield* reception.handling(request);

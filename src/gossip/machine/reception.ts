@@ -192,6 +192,10 @@ export function createReception(deps: ReceptionDeps): Reception {
         return deps.reach.answer(link, request);
       case 'routes':
         return deps.routed.answer(link);
+      case 'missed_sites': {
+        const sites = deps.machine.missedSites?.(link.peer);
+        return sites ? { kind: 'missed_sites', sites: [...sites] } : { kind: 'ok' };
+      }
       case 'sighted':
         deps.sightings.receive(link, request);
         return { kind: 'ok' };

@@ -1,7 +1,7 @@
 import { asFullMember, step } from '../../../events/remedy.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { CountedPackets, SiteFacts, UndeclaredNetwork } from '../facts.ts';
+import type { CountedPackets, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
 
 function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork): Instance {
   const flag = needsWholeList ? `--networks ${[...site.networks, cidr].join(',')}` : `--add-networks ${cidr}`;
@@ -94,6 +94,31 @@ function blocked(
   };
 }
 
+function unheld({ site, address, partner, fault }: PairFacts): Instance {
+  const word = shellWord(site);
+  const setUp = step(
+    'Check that keepalived runs on both gateways, with this configuration.',
+    `arctic sites keepalived ${word}`,
+  );
+  if (fault === 'abandoned')
+    return {
+      subject: address,
+      text: `${partner} is down, and this gateway has not taken over the shared address ${address} of site ${site}.`,
+      steps: [setUp],
+    };
+  return {
+    subject: address,
+    text: `neither gateway of site ${site} holds the shared address ${address}, so other sites may send its traffic to the gateway that its hosts do not use.`,
+    steps: [
+      setUp,
+      asFullMember(
+        "If the site's hosts use another address as their router, correct it.",
+        `arctic sites update ${word} --shared-address ADDRESS`,
+      ),
+    ],
+  };
+}
+
 export const SITE_CONDITIONS: readonly Condition[] = [
   {
     code: 'site-network-missing',
@@ -161,6 +186,42 @@ export const SITE_CONDITIONS: readonly Condition[] = [
         const found = incomplete(site);
         return found ? { subject: `site ${site.name}`, ...found } : [];
       }),
+  },
+  {
+    code: 'shared-address-unheld',
+    severity: 'warning',
+    area: 'services',
+    summary: 'No working gateway of a pair holds its shared address.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ pair }) => {
+      if (pair === undefined) return undefined;
+      return pair?.fault === 'unheld' || pair?.fault === 'abandoned' ? [unheld(pair)] : [];
+    },
+  },
+  {
+    code: 'shared-address-doubled',
+    severity: 'critical',
+    area: 'services',
+    summary: 'Both gateways of a pair hold its shared address.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ pair }) => {
+      if (pair?.fault !== 'doubled') return pair === undefined ? undefined : [];
+      const { site, address, partner } = pair;
+      return [
+        {
+          subject: address,
+          text: `this gateway and ${partner} both hold the shared address ${address} of site ${site}, so replies may take the wrong gateway and get lost.`,
+          steps: [
+            step(
+              "Remove the address from both gateways' own network configuration. Only keepalived may add it.",
+            ),
+            step(
+              'Allow VRRP (IP protocol 112) between the gateways, and give both the same virtual_router_id.',
+            ),
+          ],
+        },
+      ];
+    },
   },
   {
     code: 'site-networks-overlap',

@@ -1,0 +1,143 @@
+/** Prints keepalived.conf for the gateways of a site. */
+import { EXIT } from '../../events/errors.ts';
+import { FEATURES, supports } from '../../events/features.ts';
+import { splitAddress } from '../../events/net/address.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { canonicalIp } from '../../events/net/uplinks.ts';
+import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { pick } from '../client/resolve.ts';
+import { requireSites } from '../client/site-support.ts';
+import type { Run } from '../command.ts';
+import { Failure, usageFailure } from '../failure.ts';
+import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
+import { askNetworks } from '../text/local-networks.ts';
+
+interface SharedAddress {
+  /** With its prefix length. */
+  readonly cidr: string;
+  readonly device: string;
+}
+
+/**
+ * Both gateways have the same priority, so the address stays where it is when the other gateway recovers. A VRRP instance announces
+ * addresses of one family only, and moves the excluded ones with them.
+ */
+function configuration(api: string, [first, ...others]: readonly SharedAddress[]): string {
+  const block = (name: string, lines: readonly string[]): string =>
+    lines.length === 0 ? '' : `  ${name} {\n${lines.map((line) => `    ${line}\n`).join('')}  }\n`;
+  const excluded = others.map(({ cidr, device }) => `${cidr} dev ${device}`);
+  return `global_defs {
+  enable_script_security
+  script_user nobody
+}
+# Gives the address up while the agent is not ready.
+vrrp_script arctic {
+  script "/usr/bin/curl -gfs -m 3 http://${api}/readyz"
+  interval 2
+  timeout 4
+  fall 2
+}
+# Gives the address up if the other gateway reaches more sites.
+vrrp_script arctic_pair {
+  script "/usr/bin/curl -gfs -m 3 http://${api}/readyz?pair=true"
+  interval 2
+  timeout 4
+  weight -100
+}
+vrrp_instance arctic {
+  interface ${first?.device}
+  # The same on both gateways, and unique in this LAN.
+  virtual_router_id 51
+  priority 150
+${block('virtual_ipaddress', [`${first?.cidr}`])}${block('virtual_ipaddress_excluded', excluded)}${block('track_script', ['arctic', 'arctic_pair'])}}
+`;
+}
+
+function place(address: string, gateway: string, networks: readonly LocalNetwork[]): SharedAddress {
+  const lan = networks.find(({ cidr }) => cidr !== hostCidr(address) && isWithin(hostCidr(address), cidr));
+  if (lan === undefined)
+    throw new Failure(
+      EXIT.general,
+      `${address} is in no network of ${gateway}, which has ${networks.map(({ cidr }) => cidr).join(', ') || 'none'}. Correct the address, or give ${gateway} an address of its own in that LAN.`,
+    );
+  return { cidr: `${address}/${lan.cidr.split('/')[1]}`, device: lan.interface };
+}
+
+export const keepalived: Run = async (context, input) => {
+  const client = await context.hostClient();
+  await requireSites(client);
+  const [{ sites }, identity, peers] = await Promise.all([
+    client.get('/v1/sites'),
+    client.get('/v1/cluster/identity'),
+    client.list('/v1/peers', 'peers'),
+  ]);
+  const id = pick('site', input.arg(0), sites);
+  const site = sites.find((one) => one.id === id) as (typeof sites)[number];
+  const word = shellWord(site.name);
+  const gateways = peers.filter((peer) => site.gateway_ids.includes(peer.id));
+  if (gateways.length < 2)
+    throw new Failure(
+      EXIT.general,
+      `site ${site.name} has no second gateway. To add one, run: arctic peers invite --site ${word}`,
+    );
+  if (site.shared_address === null)
+    throw new Failure(
+      EXIT.general,
+      `site ${site.name} has no shared address. To set it, run: arctic sites update ${word} --shared-address ADDRESS`,
+    );
+  // An older agent always passes the check, so the address would move to it whenever another site fails.
+  const old = gateways.find(({ agent_version }) => !supports(agent_version, 'pairCheck'));
+  if (old !== undefined)
+    throw new Failure(
+      EXIT.general,
+      `${old.name} does not support ${FEATURES.pairCheck.title}. Upgrade it to v${FEATURES.pairCheck.since} or later.`,
+    );
+  const addresses = [site.shared_address, ...(input.list('also') ?? [])].map((given) => {
+    const address = canonicalIp(given);
+    if (address === undefined)
+      throw usageFailure(`--also takes IP addresses without a prefix length, and '${given}' is none.`);
+    return address;
+  });
+
+  const named = input.text('gateway');
+  const chosen = named === undefined ? identity.peer_id : pick('peer', named, peers);
+  if (named !== undefined && !site.gateway_ids.includes(chosen))
+    throw usageFailure(
+      `${named} is no gateway of site ${site.name}. Its gateways are ${gateways.map(({ name }) => name).join(' and ')}.`,
+    );
+  const wanted = gateways.some((one) => one.id === chosen)
+    ? gateways.filter((one) => one.id === chosen)
+    : gateways;
+  const { host } = new URL(client.endpoint().base);
+  const files = await Promise.all(
+    wanted.map(async ({ id: peer, name, address }) => {
+      const isAsked = peer === identity.peer_id;
+      const networks = await askNetworks(client, isAsked ? undefined : peer);
+      if (typeof networks !== 'object')
+        throw new Failure(
+          EXIT.general,
+          `${name} does not respond, so its LAN interface is unknown. Run this command on ${name}.`,
+        );
+      // Only a request over the loopback proves that keepalived will reach the API there.
+      const isHere = isAsked && client.forwardedTo === undefined && /^(localhost|127\.|\[::1\])/.test(host);
+      const api = isHere ? host : `localhost:${splitAddress(address).port}`;
+      const placed = [...new Set(addresses)].map((one) => place(one, name, networks));
+      return { isHere, api, text: configuration(api, placed) };
+    }),
+  );
+  const [{ isHere, api, text }] = files as [(typeof files)[number]];
+  const names = wanted.map(({ name }) => name).join(' and ');
+  if (files.some((one) => one.text !== text))
+    throw usageFailure(
+      `${names} need different files, because their interfaces or ports differ. Choose one with --gateway, or run this command on each of them.`,
+    );
+  context.terminal.data(`# /etc/keepalived/keepalived.conf of ${printable(names)}\n${text}`);
+  if (!isHere)
+    context.terminal.note(
+      printable(
+        `Note: before you start keepalived, check on ${names} that this works: curl -f http://${api}/readyz`,
+      ),
+    );
+  return EXIT.success;
+};

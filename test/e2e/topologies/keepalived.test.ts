@@ -1,0 +1,103 @@
+/** A head office with two gateways, and Debian's keepalived with the file that `sites keepalived` prints. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import t from 'tap';
+import { unpackDaemon } from '../clients/programs.ts';
+import { applied } from '../scenes/barrier.ts';
+import { sourceSeen } from '../scenes/source-echo.ts';
+import { createSites, within } from './site.ts';
+
+const debian = unpackDaemon(
+  ['keepalived'],
+  ['libnl-genl-3-200', 'libnftnl11', 'libsnmp-dev', 'libglib2.0-bin'],
+);
+const SHARED = '10.91.1.254';
+const VOICE = '10.91.9.254';
+const PAIR = ['a', 'b'];
+
+t.test('the shared address moves only for the faults of its gateway', { timeout: 400_000 }, async (t) => {
+  const s = await createSites(t, { a: 'public', b: 'public', paris: 'public', rome: 'public' });
+  const { lab } = s;
+  const [hq, paris, rome] = ['a', 'paris', 'rome'].map(s.lanOf);
+  const sh = async (host, script) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
+  // The head office's LAN host is its switch too.
+  await sh('b', 'ip link del lan0');
+  await sh(
+    hq.host,
+    `ip link add eth1 type veth peer name lan0 netns ${lab.host('b').namespace}; ip link add br0 up type bridge; ip address flush dev eth0
+     ip link set eth0 master br0; ip link set eth1 up master br0
+     ip address add ${hq.address}/24 dev br0; ip route add default via ${SHARED}`,
+  );
+  await sh('b', 'ip link set lan0 up; ip address add 10.91.1.12/24 dev lan0');
+  for (const [index, host] of PAIR.entries())
+    await sh(host, `ip address add 10.91.9.${index + 1}/24 dev lan0`);
+  const create = (name, gateways, { network }, more = {}) =>
+    s.call('a', 'POST', '/v1/sites', {
+      name,
+      gateway_ids: gateways.map(s.idOf),
+      networks: [network],
+      ...more,
+    });
+  await create('hq', PAIR, hq, { shared_address: SHARED });
+  await create('paris', ['paris'], paris);
+  await create('rome', ['rome'], rome);
+  await s.call('a', 'POST', '/v1/sites/connect');
+  await applied(s.members);
+
+  const holds = async (host, address = SHARED) =>
+    (await sh(host, 'ip -o address')).includes(` ${address}/24 `);
+  const isFit = async (host, query = 'pair') =>
+    (await s.memberOf(host).agent.request('GET', `/readyz?${query}=true`)).status === 200;
+  const reports = async (host, code) => (await s.arctic(host, 'doctor', '--json')).stdout.includes(code);
+  const carries = () =>
+    within('paris reaches the head office', async () => {
+      return (await sourceSeen(lab, paris.host, hq.address, 'tcp')) === paris.address;
+    });
+  const cut = (host) =>
+    lab.exec(host, [
+      'nft',
+      `table inet cut { chain in { type filter hook prerouting priority -500; iifname "wan0" drop; }; chain out { type filter hook postrouting priority 500; oifname "wan0" drop; }; }`,
+    ]);
+  const print = (host, ...argv) => s.arctic(host, 'sites', 'keepalived', ...argv);
+  async function startKeepalived(host) {
+    const { stdout } = await print(host, 'hq', '--also', VOICE);
+    const file = (name) => join(lab.host(host).directory, name);
+    writeFileSync(file('keepalived.conf'), stdout);
+    const files = ['-f', file('keepalived.conf'), '-p', file('keepalived.pid'), '-r', file('vrrp.pid')];
+    return lab.spawn(host, [`${debian}/usr/sbin/keepalived`, '-nlPG', ...files]);
+  }
+
+  t.match(await print('a', 'paris'), { code: 1, stderr: 'no second gateway' });
+  t.match(await print('a', 'hq', '--also', '10.7.0.1'), {
+    code: 1,
+    stderr: '10.7.0.1 is in no network of a',
+  });
+  t.match(await print('paris', 'hq'), { code: 0, stdout: 'keepalived.conf of a and b', stderr: 'curl -f' });
+  await within('nobody holds the address', () => reports('b', 'shared-address-unheld'));
+
+  const first = await startKeepalived('a');
+  await within('a holds the address', () => holds('a'));
+  const second = await startKeepalived('b');
+  const takeovers = () => [first, second].map((one) => one.output().split('Entering MASTER').length - 1);
+  await carries();
+  await within('the standby is ready', () => isFit('b'));
+  t.notOk(await reports('b', 'shared-address-'));
+
+  await cut('rome');
+  for (const host of PAIR) await within(`${host} misses rome`, async () => !(await isFit(host, 'exits')));
+  t.same(await Promise.all(PAIR.map((host) => isFit(host))), [true, true], 'a dead branch trips no check');
+  t.same(takeovers(), [1, 0]);
+
+  await cut('a');
+  await within('b holds both addresses', async () => (await holds('b')) && holds('b', VOICE));
+  await carries();
+
+  await sh('a', 'nft delete table inet cut');
+  await within('a is ready again', () => isFit('a'));
+  await within('its keepalived knows', async () => /from 50 to 150\s*$/.test(first.output()));
+  await carries();
+  t.same([await holds('a'), ...takeovers()], [false, 1, 1], 'the address does not move back');
+
+  await sh('a', `ip address add ${SHARED}/24 dev lan0`);
+  await t.resolves(within('both hold the address', () => reports('b', 'shared-address-doubled')));
+});
