@@ -7,7 +7,7 @@ import {
   ClusterLockAcquired,
   ClusterLockReleased,
 } from './catalogue/cluster.ts';
-import { ConditionBegan, ConditionEnded } from './catalogue/condition.ts';
+import { ConditionBegan, ConditionEnded, ConditionIdentified } from './catalogue/condition.ts';
 import {
   Credential,
   CredentialIssued,
@@ -622,6 +622,12 @@ export const CATALOGUE = {
     1,
     ConditionBegan,
     'A health condition began. Stopping the agent ends all conditions.',
+  ),
+  'condition.identified': row(
+    'local',
+    1,
+    ConditionIdentified,
+    'The kind and ID of the subject of a health condition.',
   ),
   'condition.ended': row('local', 1, ConditionEnded, 'A health condition ended.'),
   'drift.traffic_began': row(

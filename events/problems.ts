@@ -1,6 +1,6 @@
 /**
  * The table of problems: the cause of each period, and each condition that is related to another problem. It says what explains what,
- * on one host and across the cluster. projections/verdict/merge.ts reads it.
+ * on one host and across the cluster. src/health/evaluate.ts and projections/verdict/merge.ts read it.
  */
 import type { Cause } from './time/period.ts';
 
@@ -30,6 +30,8 @@ export type Link =
 export interface Problem<Code extends string = string> {
   /** The condition says the same as a period of its service with one of these causes. */
   readonly repeats?: readonly Cause[];
+  /** The host does not report the condition while one of these holds for the same subject, or for the whole host. */
+  readonly hiddenBy?: readonly Code[];
   /** Its consequences on the same host. The lowest rank wins, and no problem explains one of a lower rank. */
   readonly explains?: {
     readonly rank: number;
@@ -76,6 +78,8 @@ const NO_EXIT = [
   ...NO_TUNNEL,
   ...AFTERMATH,
 ] as const;
+const NO_WAY = ['peer-name-unresolved', 'peer-routing-loop'] as const;
+const NO_API = ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed'] as const;
 const NO_MEMBER = ['entry_removed', 'exit_removed', ...STOPPED, ...AFTERMATH] as const;
 
 const explains = <const Code extends string>(
@@ -83,6 +87,10 @@ const explains = <const Code extends string>(
   reach: 'host' | 'peer' | 'service',
   ...effects: readonly Code[]
 ) => ({ explains: { rank, reach, effects } });
+
+const hiddenBy = <const Code extends string>(...hiddenBy: readonly Code[]) => ({ hiddenBy });
+const alike = <Row, const Code extends string>(row: Row, codes: readonly Code[]) =>
+  Object.fromEntries(codes.map((code) => [code, row])) as Record<Code, Row>;
 
 const agentEnd = {
   ...explains(12, 'service', 'guard_lifted', 'agent_starting', ...AFTERMATH),
@@ -156,10 +164,16 @@ const OF_CONDITIONS = {
   'left-cluster': { ...explains(1, 'host', ...NO_MEMBER), fault: 'removal' },
   'host-is-clone': explains(2, 'host', 'host_is_clone', ...STOPPED, ...AFTERMATH),
   'license-suspended': explains(3, 'host', 'license_suspended', ...STOPPED, ...AFTERMATH),
-  'reconciler-failed': explains(4, 'host', 'pass_failed', 'service-failed'),
+  'reconciler-failed': {
+    ...explains(4, 'host', 'pass_failed', 'service-failed'),
+    ...hiddenBy('agent-silent', 'not-bootstrapped'),
+  },
   'local-events-lost': { follows: { lost_record: 'reporter' } },
-  'changes-refused': { follows: { lost_record: 'reporter', clock: 'reporter' } },
-  drift: { isDrift: true },
+  'changes-refused': {
+    follows: { lost_record: 'reporter', clock: 'reporter' },
+    ...hiddenBy('left-cluster', 'own-history-forked', 'host-is-clone'),
+  },
+  drift: { isDrift: true, ...hiddenBy('reconciler-failed', 'agent-silent') },
 
   'uplink-down': deadUplink,
   'uplink-partial': deadUplink,
@@ -173,17 +187,35 @@ const OF_CONDITIONS = {
 
   'peer-set-aside': explains(7, 'peer', 'entry_removed', 'exit_removed'),
   // Gossip gives a silent peer up after 26 s.
-  'peer-unreachable': { ...lostPeer, lagMs: 26_000 },
-  'peer-pending': lostPeer,
-  'peer-ports-closed': { ...ofLostPeer, ...explains(9, 'peer', ...NO_EXIT) },
-  'peer-kcp-silent': ofLostPeer,
-  'peer-one-sided': ofLostPeer,
-  'peer-lagging': ofLostPeer,
-  'replication-stalled': { follows: { outage: 'lost', clock: 'either' } },
+  'peer-unreachable': { ...lostPeer, lagMs: 26_000, ...hiddenBy(...NO_WAY, 'left-cluster') },
+  'peer-pending': { ...lostPeer, ...hiddenBy(...NO_WAY, 'host-is-clone', 'left-cluster') },
+  'peer-ports-closed': {
+    ...ofLostPeer,
+    ...explains(9, 'peer', ...NO_EXIT),
+    ...hiddenBy(...NO_WAY, 'peer-tunnel-over-tcp'),
+  },
+  'peer-kcp-silent': {
+    ...ofLostPeer,
+    ...hiddenBy(...NO_API, 'peer-links-on-api-port', 'peer-tunnel-over-tcp'),
+  },
+  'peer-one-sided': { ...ofLostPeer, ...hiddenBy(...NO_WAY) },
+  'peer-lagging': { ...ofLostPeer, ...hiddenBy('peer-unreachable', 'peer-pending') },
+  'replication-stalled': {
+    follows: { outage: 'lost', clock: 'either' },
+    ...hiddenBy(
+      'peer-unreachable',
+      'peer-unwritable',
+      'peer-clock-skew',
+      'peer-changes-held',
+      'own-history-forked',
+      'peer-forked',
+      'removal-disputed',
+    ),
+  },
   'peer-clock-skew': clock,
-  'peer-clock-off': clock,
-  'peer-changes-held': clock,
-  'clock-behind-log': clock,
+  'peer-clock-off': { ...clock, ...hiddenBy('peer-clock-skew') },
+  'peer-changes-held': { ...clock, ...hiddenBy('peer-clock-skew') },
+  'clock-behind-log': { ...clock, ...hiddenBy('database-damaged') },
 
   'site-network-missing': explains(
     10,
@@ -191,17 +223,29 @@ const OF_CONDITIONS = {
     ...(['service-source-not-kept', 'dropped', 'traffic-dropped', 'failed', 'traffic-failed'] as const),
   ),
   'service-source-not-kept': {},
-  'service-without-peer': { ...explains(11, 'service', ...NO_MEMBER), fault: 'removal' },
-  'service-direct': stopped,
+  'service-without-peer': {
+    ...explains(11, 'service', ...NO_MEMBER),
+    fault: 'removal',
+    ...hiddenBy('left-cluster'),
+  },
+  'service-direct': { ...stopped, ...hiddenBy('left-cluster') },
   'service-cut-off': stopped,
   'service-avoids-standby': { ...offStandby, repeats: ['standby_only'] },
   'service-on-fallback': { ...detour, fault: 'outage', loses: 'target', fate: 'fallback' },
-  'service-standby-down': { fault: 'outage', loses: 'fallbacks' },
+  'service-standby-down': {
+    fault: 'outage',
+    loses: 'fallbacks',
+    ...hiddenBy('service-direct', 'service-cut-off'),
+  },
   'service-network-local': { repeats: ['local_network'] },
-  'service-failed': { repeats: ['pass_failed'] },
-  'service-dials-fail': failedDials,
+  'service-failed': { repeats: ['pass_failed'], ...hiddenBy('reconciler-failed') },
+  'service-dials-fail': { ...failedDials, ...hiddenBy('service-dials-time-out') },
   'service-dials-time-out': failedDials,
-  'tunnel-one-way': { ...noTunnel, repeats: ['tunnel_blocked'] },
+  'tunnel-one-way': {
+    ...noTunnel,
+    repeats: ['tunnel_blocked'],
+    ...hiddenBy('reconciler-failed', 'peer-unreachable', 'peer-pending'),
+  },
 
   'traffic-unencrypted': { isDrift: true, repeats: ['unencrypted'] },
   'traffic-dropped': { isDrift: true, repeats: ['dropped'] },
@@ -209,6 +253,67 @@ const OF_CONDITIONS = {
   'traffic-lingering': { ...aftermath, repeats: ['lingering'] },
   'traffic-far-side': { ...aftermath, repeats: ['far_side'] },
   'traffic-exempt': { repeats: ['exempt'] },
+
+  ...alike(hiddenBy('host-not-linux'), ['host-no-privilege', 'kernel-old']),
+  ...alike(hiddenBy('kernel-no-nftables', 'host-no-privilege'), ['kernel-no-tproxy', 'kernel-no-expression']),
+  'kernel-no-arp-tables': hiddenBy('host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'),
+  'kernel-no-owner-flag': hiddenBy('host-no-privilege', 'kernel-no-nftables'),
+  'agent-silent': hiddenBy(
+    'settings-invalid',
+    'port-taken',
+    'kernel-no-tproxy',
+    'kernel-no-expression',
+    'database-damaged',
+    'peer-key-missing',
+  ),
+  ...alike(hiddenBy('agent-silent'), ['agent-version-differs', 'projections-behind']),
+  'not-bootstrapped': hiddenBy('agent-silent', 'projections-behind'),
+  'api-certificate-expiring': hiddenBy('api-certificate-expired'),
+  'unit-of-other-program': hiddenBy('unit-missing'),
+  'unit-runs-as-root': hiddenBy('unit-missing', 'unit-of-other-program'),
+  'measurements-not-stored': hiddenBy('host-disk-low'),
+  'service-unused': hiddenBy(
+    'service-bridged',
+    'service-without-route',
+    'service-without-peer',
+    'service-failed',
+  ),
+  'own-address-lost': hiddenBy('host-is-clone', 'left-cluster'),
+  'own-address-unused': hiddenBy('own-address-lost'),
+  'lost-history-found': hiddenBy('left-cluster', 'own-history-forked'),
+  'peer-api-closed': hiddenBy(...NO_WAY, 'peer-unreachable'),
+  'peer-carrier-closed': hiddenBy(...NO_API, 'peer-links-on-api-port'),
+  'peer-calls-back': hiddenBy('peer-name-unresolved', 'peer-links-on-api-port'),
+  'peer-tunnel-closed': hiddenBy(...NO_API, 'peer-tunnel-over-tcp'),
+  'peer-udp-throttled': hiddenBy('peer-unreachable', 'peer-kcp-silent'),
+  'peer-unwritable': hiddenBy('peer-unreachable'),
+  'trust-roots-missing': hiddenBy('trust-root-refused'),
+  'license-missing': hiddenBy('not-bootstrapped', 'agent-silent'),
+  'license-untrusted': hiddenBy('trust-roots-missing', 'trust-root-refused'),
+  'license-nodes-used': hiddenBy('peer-set-aside'),
+  'reconciler-restrained': hiddenBy('reconciler-failed', 'agent-silent'),
+  // biome-ignore format: a list of codes
+  ...alike(hiddenBy('host-no-privilege'), [
+    'kernel-no-nftables', 'kernel-no-macvlan', 'kernel-no-tun', 'kernel-no-bbr', 'kernel-no-ipv6',
+    'host-xtables', 'parent-interface-missing', 'host-firewall-closed', 'host-firewall-obstructs',
+    'host-flowtable', 'host-forward-rules-bypassed', 'host-translation-missed', 'host-firewall-undecided',
+    'host-firewall-skips-tunnel', 'host-firewall-opened',
+  ]),
+  // biome-ignore format: a list of codes
+  ...alike(hiddenBy('left-cluster'), [
+    'site-incomplete', 'site-networks-overlap', 'access-rule-cancelled', 'own-history-forked',
+    'removal-disputed', 'removal-not-received', 'former-member-changes-ignored', 'removal-not-final',
+    'cluster-open', 'events-refused', 'log-share-low', 'service-any-source', 'one-full-member', 'no-backup',
+    'peer-ignores-invitations', 'peer-ignores-locks', 'peer-ignores-roles', 'peer-ignores-access-rules',
+    'peer-ignores-routes',
+  ]),
+  // biome-ignore format: these only hide others
+  ...alike({}, [
+    'host-not-linux', 'settings-invalid', 'port-taken', 'database-damaged', 'peer-key-missing',
+    'api-certificate-expired', 'unit-missing', 'host-disk-low', 'service-bridged', 'service-without-route',
+    'peer-name-unresolved', 'peer-routing-loop', 'peer-tunnel-over-tcp', 'peer-links-on-api-port',
+    'peer-forked', 'trust-root-refused',
+  ]),
 } as const;
 
 export type ProblemCode = Cause | keyof typeof OF_CONDITIONS;

@@ -11,7 +11,7 @@ import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';
 import { type AgentSettings, readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
-import { askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
+import { type Asked, askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
 import { firewallFacts } from '../doctor/firewall-facts.ts';
 import {
   clockSynchronised,
@@ -165,18 +165,17 @@ export async function examine(
   };
   const certificate = facts.api?.tls ? await servedCertificate(url) : undefined;
   if (facts.api && certificate) facts = { ...facts, api: { ...facts.api, certificate } };
-  let reported: Parameters<typeof report>[1] = [];
+  let asked: Asked | undefined;
   if (agent.silence !== undefined) {
     const peers = await rememberedPeers(context, peerPorts);
     facts = { ...facts, ...(peers === undefined || peers.length === 0 ? {} : { peers }) };
     gaps.push('license, reconcilers, services and drift: the agent does not respond');
   } else if (agent.bootstrapped === true) {
-    const asked = await askAgent(context, client, agent, peerPorts);
+    asked = await askAgent(context, client, agent, peerPorts);
     facts = { ...facts, ...asked.facts };
     const isBackedUp =
       read && !read.hidden && facts.ownRole ? hasBackup(read.dataDir, facts.ownRole.peerId) : undefined;
     if (isBackedUp !== undefined) facts = { ...facts, hasBackup: isBackedUp };
-    reported = asked.reported;
     gaps.push(...asked.gaps);
   }
   const api = ports?.find(({ setting }) => setting === 'API_PORT')?.port ?? 8080;
@@ -184,7 +183,7 @@ export async function examine(
   facts = { ...facts, ...(await placementFacts(client, facts, gaps)) };
   facts = { ...facts, ...(await wayBackFacts(client, facts, gaps)) };
   const farHost = facts.ownRole?.name ?? (options.forwarded ? 'that peer' : new URL(url).hostname);
-  return { ...report(facts, reported, gaps), ...(elsewhere && { farHost }) };
+  return { ...report(facts, asked?.reported ?? [], gaps, asked?.roster), ...(elsewhere && { farHost }) };
 }
 
 /** The report as machines read it. */

@@ -4,12 +4,11 @@ import { reasonSuffix } from '../../events/text/describe.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { repairText } from '../../events/text/repair-text.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
-import { accountNow } from '../../projections/verdict/accounts.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
-import { verdictIn } from '../../projections/verdict/older.ts';
-import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
-import type { Account, Incident, Story } from '../../projections/verdict/story.ts';
+import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
+import type { Incident, Story } from '../../projections/verdict/story.ts';
 import { fateOf, listText } from '../../projections/verdict/story-text.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
@@ -26,7 +25,6 @@ import {
   askMembers,
   type Member,
   membersAmong,
-  missingIn,
   type Reply,
   SILENT_THROUGH_MS,
   speaksForCluster,
@@ -169,31 +167,20 @@ function serviceSection(
 /** With several hosts, each entry names its own. */
 const labelOf = (hosts: Hosts, name: string): string => (hosts.length > 1 ? `on ${name}: ` : '');
 
-function accountOf(host: string, { cluster, services }: Report, own: Cluster): Account {
-  const verdicts = (services instanceof Refusal ? [] : services).map((row) => {
-    const isEntry = row.source_peer_id === cluster.peer_id;
-    const entry = own.peers.find(({ id }) => id === row.source_peer_id)?.name;
-    return { id: row.id, name: row.name, isEntry, verdict: verdictIn(row, isEntry, entry) };
-  });
-  return accountNow(host, cluster, verdicts);
-}
+const listed = (rows: Report['services']) => (rows instanceof Refusal ? [] : rows);
 
-const rosterIn = ({ cluster, services }: Report) =>
-  rosterOf(services instanceof Refusal ? [] : services, cluster.peers);
+const evidenceIn = (roster: Roster, hosts: Hosts) =>
+  evidenceOf(
+    roster,
+    hosts.map(({ peer_id, answer, error }) => [
+      peer_id,
+      answer ? { ...answer.cluster, services: listed(answer.services) } : error,
+    ]),
+  );
 
 /** The incidents as one host sees them. */
-function problemsOf(report: Report): readonly Incident[] {
-  const account = accountOf(report.cluster.peer_id, report, report.cluster);
-  const incidents = incidentsOf(account, indexRoster(rosterIn(report)));
-  return worstFirst(incidents.filter(({ severity }) => severity !== 'info'));
-}
-
-const storyIn = (own: Report, hosts: Hosts): Story =>
-  storyOf({
-    roster: rosterIn(own),
-    accounts: hosts.flatMap(({ peer_id, answer }) => (answer ? accountOf(peer_id, answer, own.cluster) : [])),
-    missing: missingIn(hosts),
-  });
+const problemsOf = (roster: Roster, host: Hosts[number]): readonly Incident[] =>
+  worstFirst(incidentsOf(evidenceIn(roster, [host])).filter(({ severity }) => severity !== 'info'));
 
 /** Absent until a connection has lost its link. */
 function outageSections(hosts: Hosts): readonly Section[] {
@@ -234,9 +221,9 @@ function pathSections(hosts: Hosts, details: boolean): readonly Section[] {
     : [{ title: 'Paths', entries, more: hosts.length > 1 ? 'status --all --details' : 'status --details' }];
 }
 
-function hostSection(hosts: Hosts): Section {
-  const stateOf = ({ answer }: Hosts[number]): string =>
-    answer === null ? 'no response' : problemsOf(answer).length > 0 ? 'with problems' : 'well';
+function hostSection(roster: Roster, hosts: Hosts): Section {
+  const stateOf = (host: Hosts[number]): string =>
+    host.answer === null ? 'no response' : problemsOf(roster, host).length > 0 ? 'with problems' : 'well';
   return {
     title: 'Members',
     entries: grouped(hosts, ['no response', 'with problems', 'well'], stateOf),
@@ -350,37 +337,27 @@ function layOut(
   return `${[top, ...lines].join('\n')}\n`;
 }
 
-/** `host` speaks to the host whose report this is, and `client` reaches every member. */
+/**
+ * @param host speaks to the host whose report this is, while `client` reaches every member
+ * @param briefly a member's ID. The report then has only the services that enter there, so it does not grow with the cluster.
+ */
 async function reportOf(
   client: Client,
   host: Client,
   since: string | undefined,
   hubs: HubReplies,
+  briefly?: string,
 ): Promise<Report> {
-  const cluster = await host.get('/v1/cluster/status');
-  const [services, activity] = await Promise.all([
-    orRefusal(briefServices(host).then((rows) => withHubs(client, host, rows, hubs))),
-    orRefusal(host.get('/v1/activity', { query: { since } })),
-  ]);
-  return { cluster, services, activity };
-}
-
-/** Only a member's conditions, repairs and the services that enter there, so the size of its replies does not grow with the cluster. */
-async function briefReportOf(
-  client: Client,
-  host: Client,
-  id: string,
-  since: string | undefined,
-  hubs: HubReplies,
-) {
-  const [cluster, services, activity] = await Promise.all([
-    host.get('/v1/cluster/status', { query: { brief: true } }),
-    orRefusal(briefServices(host, { source_peer_id: id }).then((rows) => withHubs(client, host, rows, hubs))),
-    orRefusal(host.get('/v1/activity', { query: { since } })),
-  ]);
+  const cluster = await host.get('/v1/cluster/status', { query: { brief: briefly && true } });
   // An agent of 1.4 forwards no request, and answers it itself.
-  if (cluster.peer_id !== id)
+  if (briefly && cluster.peer_id !== briefly)
     throw new Failure(EXIT.general, 'the queried agent is too old to forward requests');
+  const [services, activity] = await Promise.all([
+    orRefusal(
+      briefServices(host, { source_peer_id: briefly }).then((rows) => withHubs(client, host, rows, hubs)),
+    ),
+    orRefusal(host.get('/v1/activity', { query: { since } })),
+  ]);
   return { cluster, services, activity };
 }
 
@@ -395,11 +372,11 @@ function asKnownHere(far: Report, own: Report): Report {
   return { ...far, services };
 }
 
-const asJson = (report: Report): Immutable<Static<typeof Status>> => ({
+const asJson = (report: Report, incidents: readonly Incident[]): Immutable<Static<typeof Status>> => ({
   cluster: report.cluster,
   services: report.services instanceof Refusal ? null : report.services,
   activity: report.activity instanceof Refusal ? null : report.activity,
-  incidents: problemsOf(report),
+  incidents,
 });
 
 export const status: Run = async (context, input) => {
@@ -422,16 +399,16 @@ export const status: Run = async (context, input) => {
   const { cluster, services, activity } = own;
   const ask = async (far: Client, { peer_id, is_local }: Member): Promise<Report> => {
     if (is_local) return own;
-    if (all) return asKnownHere(await reportOf(client, far, since, hubs), own);
     // A position belongs to this host's log.
     const time = isPosition(since ?? '') && !(activity instanceof Refusal) ? activity.since : since;
-    return asKnownHere(await briefReportOf(client, far, peer_id, time, hubs), own);
+    return asKnownHere(await reportOf(client, far, time, hubs, all ? undefined : peer_id), own);
   };
   const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
   const hosts = await (!all && speaksForCluster(client, cluster.peers)
     ? askCluster(client, cluster.peers, ask, SILENT_THROUGH_MS)
     : askMembers(client, members, ask));
-  const story = storyIn(own, hosts);
+  const roster = rosterOf(listed(services), cluster.peers);
+  const story = storyOf(evidenceIn(roster, hosts));
   const now = context.clock.now();
   const view = { story, details, now };
   const entriesOf = (one: Story) => storyEntries(one, { day: now, details, isPast: false });
@@ -439,10 +416,10 @@ export const status: Run = async (context, input) => {
   const shown = hosts.filter(({ is_local }) => all || is_local);
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
     ...one,
-    answer: one.answer && asJson(one.answer),
+    answer: one.answer && asJson(one.answer, problemsOf(roster, one)),
   }));
   const host = cluster.peers.find(({ is_local }) => is_local);
-  await context.output.either({ ...asJson(own), story, ...(all && { members: answers }) }, () =>
+  await context.output.either({ ...answers[0]?.answer, story, ...(all && { members: answers }) }, () =>
     layOut(
       `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
       [
@@ -456,7 +433,7 @@ export const status: Run = async (context, input) => {
           }).length,
           more: 'status --details',
         },
-        ...(all ? [hostSection(hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
+        ...(all ? [hostSection(roster, hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
         services instanceof Refusal
           ? refused('Services', services)
           : serviceSection(services, cluster, hosts, view),

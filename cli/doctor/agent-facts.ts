@@ -5,6 +5,7 @@ import { stepsOf } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
+import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
 import { ownRoleOf } from '../../src/health/advice.ts';
 import type { Finding } from '../../src/health/contract.ts';
@@ -27,6 +28,7 @@ export interface Asked {
   readonly gaps: readonly string[];
   /** Conditions the agent itself reports, for those the facts here do not cover. */
   readonly reported: readonly Finding[];
+  readonly roster?: Roster;
 }
 
 /** Whether the agent answers at all: /livez, then /readyz. */
@@ -192,7 +194,6 @@ export async function askAgent(
             fromHere: row.source_peer_id === self,
             isLocked: row.locked === true,
             avoidsStandby: row.use_standby === false,
-            ends: [row.source_peer_id, ...namedExits(row)],
             toHere: namedExits(row).some((exit) => exit === self),
             keepingExits: keepingExitsOf(row).filter(({ id }) => row.source_peer_id === self || id === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',
@@ -224,7 +225,12 @@ export async function askAgent(
           })),
         }),
   };
-  return { facts, gaps, reported: status.conditions.map(asFinding) };
+  return {
+    facts,
+    gaps,
+    reported: status.conditions.map(asFinding),
+    roster: rosterOf(services ?? [], status.peers),
+  };
 }
 
 /** Without what a closed tunnel port would say where nothing has to be open. */
@@ -236,6 +242,7 @@ const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   severity: row.severity,
   area: show(row, 'area') as Finding['area'],
   symptoms: [],
+  about: row.about,
   text: show(row, 'text'),
   remedy: show(row, 'remedy'),
   steps: stepsOf(row),

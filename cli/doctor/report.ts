@@ -1,6 +1,7 @@
 import { groupBy } from '../../events/group-by.ts';
-import { groupsOf } from '../../projections/verdict/incidents.ts';
-import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
+import { lostPeersIn } from '../../projections/verdict/incidents.ts';
+import { rosterOf } from '../../projections/verdict/roster.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
@@ -34,7 +35,7 @@ const AREAS: readonly Area[] = [
 
 interface Traced extends Finding {
   /** The unreachable peer that explains it. */
-  readonly lostPeer?: string;
+  readonly lostPeer?: string | undefined;
 }
 
 export interface AreaReport {
@@ -52,37 +53,21 @@ export interface Report {
   readonly farHost?: string;
 }
 
-/** Marks the consequences of each unreachable peer, by the rules that group the incidents of `status`. */
-function traced(findings: readonly Finding[], { services = [], peers = [] }: Facts): readonly Traced[] {
-  const roster = indexRoster(
-    rosterOf(
-      services.map(
-        ({ id, name, ends: [source_peer_id = '', target_peer_id = '', ...fallback_peer_ids] = [] }) => ({
-          ...{ id, name, source_peer_id, target_peer_id, fallback_peer_ids },
-        }),
-      ),
-      peers,
-    ),
-  );
-  const conditions = findings.map((one) => ({ ...one, subject: one.subject ?? null }));
-  const outages = groupsOf({ peer_id: '', conditions, periods: [] }, roster).filter(
-    ({ root }) => root.cause === 'peer-unreachable',
-  );
-  return findings.map((one) => {
-    const { root } =
-      outages.find(({ parts }) =>
-        parts.some(
-          ({ cause, subject }) => cause === one.code && roster.nameOf(subject ?? '') === one.subject,
-        ),
-      ) ?? {};
-    return root?.subject && root.cause !== one.code ? { ...one, lostPeer: roster.nameOf(root.subject) } : one;
-  });
-}
-
 /** Judges the facts; what the agent reports about itself fills in what could not be judged from here. */
-export function report(facts: Facts, reported: readonly Finding[], gaps: readonly string[]): Report {
+export function report(
+  facts: Facts,
+  reported: readonly Finding[],
+  gaps: readonly string[],
+  roster = rosterOf([], []),
+): Report {
   const { findings: own, judged, implied } = evaluate(facts);
-  const findings = traced([...own, ...reported.filter(({ code }) => !judged.has(code))], facts);
+  const all = [
+    ...own.map((one) => ({ about: null, ...one })),
+    ...reported.filter(({ code }) => !judged.has(code)),
+  ];
+  const conditions = all.map((one) => ({ ...one, subject: one.subject ?? null }));
+  const lost = lostPeersIn(evidenceOf(roster, [['', { conditions }]]));
+  const findings = all.map((one, at) => ({ ...one, lostPeer: lost[at] }));
   const areas = AREAS.map((area): AreaReport => {
     const here = findings.filter((one) => one.area === area);
     const codes = CONDITIONS.filter((one) => one.area === area).map(({ code }) => code);
@@ -136,10 +121,10 @@ function findingLines(
   return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
     const lines = alike
       .slice(0, most)
-      .flatMap(({ code, subject, text, steps, severity }) => [
+      .flatMap(({ code, about, text, steps, severity }) => [
         folded(`${LABELS[severity]} [${code}]: ${text}`),
         ...consequenceLines(
-          code === 'peer-unreachable' ? all.filter(({ lostPeer }) => lostPeer === subject) : [],
+          about && code === 'peer-unreachable' ? all.filter(({ lostPeer }) => lostPeer === about.id) : [],
           most,
           width,
         ),

@@ -6,6 +6,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { OUTAGE_EVENTS } from '../../events/problems.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { lapseText } from '../../events/time/period.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsByPeriods } from '../../projections/verdict/merge.ts';
 import { DETECTION_SPREAD_MS } from '../../projections/verdict/spans.ts';
 import type { ClusterHistory } from '../../src/api/schemas/members.ts';
@@ -132,13 +133,8 @@ export async function withEntries(
   const answering = all.filter(({ answer }) => answer !== null);
   const idOf = (name: string) => answering.findLast((one) => one.name === name)?.peer_id ?? name;
   const byHost = groupBy(labelled, ({ entry: name }) => idOf(name));
-  const accounts = [...new Set([...answering.map(({ peer_id }) => peer_id), ...byHost.keys()])].map(
-    (peer_id) => ({
-      peer_id,
-      conditions: [],
-      periods: byHost.get(peer_id) ?? [],
-    }),
-  );
+  const ids = new Set([...answering.map(({ peer_id }) => peer_id), ...byHost.keys()]);
+  const records = [...ids].map((id) => [id, { periods: byHost.get(id) ?? [] }] as const);
   const cutOff = Math.max(...answers.map((one) => one.access_count - one.access.length));
   return {
     ...own,
@@ -148,7 +144,7 @@ export async function withEntries(
     period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, hubs.periods.length),
     entries,
     exits,
-    incidents: roster ? incidentsByPeriods({ roster, accounts, missing: [] }) : [],
+    incidents: roster ? incidentsByPeriods(evidenceOf(roster, records)) : [],
   };
 }
 

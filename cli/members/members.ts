@@ -109,9 +109,6 @@ export async function askCluster<T>(
   ];
 }
 
-export const missingIn = (replies: readonly Reply<unknown>[]) =>
-  replies.flatMap(({ peer_id, error }) => (error === null ? [] : { peer_id, error }));
-
 /** `lacking`: the part of the answer that only these members have. */
 export function noteSilent(
   { terminal }: Context,

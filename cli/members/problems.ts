@@ -1,8 +1,9 @@
 /** Asks a host for the problems of a past time, and for those of the hubs that carried its traffic on. */
 
 import { EXIT } from '../../events/errors.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
-import { indexRoster, type Roster, rosterOf } from '../../projections/verdict/roster.ts';
+import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, orRefusal, Refusal } from '../failure.ts';
 import type { Range } from '../parse/filters.ts';
@@ -45,7 +46,7 @@ export type Problems = Awaited<ReturnType<typeof problemsIn>>;
 /** Adds the incidents as that host sees them. */
 export const withIncidents = (peer_id: string, problems: Problems, roster: Roster): Problems => ({
   ...problems,
-  incidents: worstFirst(incidentsOf({ ...problems, peer_id }, indexRoster(roster))),
+  incidents: worstFirst(incidentsOf(evidenceOf(roster, [[peer_id, problems]]))),
 });
 
 /** An agent before 1.10 knows its members and services only at one moment. */

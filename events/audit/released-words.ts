@@ -43,6 +43,7 @@ export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
   'host.reset',
   'peer.silence_began',
   'peer.silence_ended',
+  'condition.identified',
   'service.site_link_set',
   'site.networks_blocked',
 ]);

@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { About } from '../about.ts';
 import { OUTCOMES } from '../deviation.ts';
 import { TimestampField } from './fields.ts';
 
@@ -44,6 +45,12 @@ export const ConditionBegan = Type.Object(
       Type.Object({ ...Counted.properties, on_failure: Type.Enum(['direct', 'reject']) }, strict),
     ),
   },
+  strict,
+);
+
+/** Precedes the first `condition.began` with this code and subject in a run of the agent, and any that concerns another thing. */
+export const ConditionIdentified = Type.Object(
+  { code: ConditionBegan.properties.code, subject: Text, about: Type.Union([About, Type.Null()]) },
   strict,
 );
 

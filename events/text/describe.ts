@@ -333,6 +333,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'drift.repaired': (d) =>
     `${d.reconciler} repaired ${count(d.total, 'difference')} (digest ${short(d.digest)})`,
   'condition.began': began,
+  'condition.identified': ({ code, subject, about }) =>
+    `${code} of ${subject} concerns ${about ? `${about.kind} ${about.id}` : 'this host'}`,
   'condition.ended': ended,
   'drift.traffic_began': began,
   'drift.traffic_counted': ({ traffic, code }, entity, name) =>

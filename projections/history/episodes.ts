@@ -1,4 +1,5 @@
 /** The conditions that a host has recorded (src/agent/condition-record.ts), each from its beginning to its end. */
+import type { About } from '../../events/about.ts';
 import type { Position } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
@@ -13,6 +14,8 @@ export type EpisodeLog = RunLog & Pick<LogReader, 'positionAt'>;
 
 export type Episode = Omit<EventData['condition.ended'], 'until'> & {
   readonly entity: string;
+  /** Absent if the agent was older than 1.11. */
+  readonly about?: About | null;
   /** Null while it lasts. */
   readonly until: string | null;
   /** Its end is not on record, so its count may be too low. */
@@ -32,6 +35,7 @@ export interface Point {
 }
 
 const TYPES = [
+  'condition.identified',
   'condition.began',
   'condition.ended',
   'drift.traffic_began',
@@ -94,6 +98,8 @@ export function* eachEpisode(
     if (!isLater && !isEarlier) take(episode);
   };
   const open = new Map<string, Episode>();
+  /** By code and subject, within a run. */
+  const identified = new Map<string, About | null>();
   /** Of the run that holds the open episodes. */
   let end: AnyEvent | undefined;
   function endRun(): void {
@@ -106,13 +112,28 @@ export function* eachEpisode(
 
   let isInRun = false;
   for (const page of log.pages(filter)) {
-    for (const { entity, position, data } of page) {
+    for (const { type, entity, position, data } of page) {
       if (!isInRun || (end !== undefined && position > end.position)) {
         endRun();
+        identified.clear();
         end = runEndAfter(log, position);
         isInRun = true;
       }
-      const stated = { entity, until: null, times: 1, ...(data as EventData['condition.began']) } as Episode;
+      const { code, subject, traffic } = data as EventData['condition.began'];
+      if (type === 'condition.identified') {
+        identified.set(`${code} ${subject}`, data.about);
+        continue;
+      }
+      const about = traffic
+        ? { kind: 'service', id: entity, name: subject ?? '' }
+        : identified.get(`${code} ${subject}`);
+      const stated = {
+        entity,
+        until: null,
+        times: 1,
+        ...data,
+        ...(about !== undefined && { about }),
+      } as Episode;
       const episode = corrected(stated, log.clockCorrection(position));
       const key = `${entity} ${episode.code} ${episode.traffic?.side ?? episode.subject}`;
       if (episode.until === null) open.set(key, episode);

@@ -8,7 +8,7 @@ import { happenedAt } from '../../events/time/event-time.ts';
 import { CALM_MS, surroundings } from '../../events/time/flapping.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Moment } from '../../events/time/moment.ts';
-import type { Note } from '../verdict/collect.ts';
+import type { Note } from '../verdict/story.ts';
 import { PASSES } from './drift-history.ts';
 import { lastStart, type Point, pointOf } from './episodes.ts';
 import { type HubSource, hubPeriods } from './hub-periods.ts';

@@ -1,4 +1,5 @@
 /** The times in which a host did not hear a peer (src/paths/silences.ts). They date the condition `peer-unreachable`. */
+import type { About } from '../../events/about.ts';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
@@ -18,7 +19,7 @@ const CODE = 'peer-unreachable';
 const GOSSIP_LAG_MS = 35_000;
 
 /** `since` is the last time that the peer was heard, and the silence had begun by `began_by`. */
-export type Silence = Episode & { readonly began_by: string; readonly subject_id: string };
+export type Silence = Episode & { readonly began_by: string; readonly about: About };
 
 /** Conditions have the name that the peer had at their time, so a silence needs the same one. */
 function nameAt(log: EpisodeLog, { entity, position }: AnyEvent): string | undefined {
@@ -74,7 +75,7 @@ export function* silencesIn(
           code: CODE,
           severity: 'critical',
           subject: name,
-          subject_id: event.entity,
+          about: { kind: 'peer', id: event.entity, name },
           times: 1,
         },
         text: `peer ${name} was not heard.`,

@@ -3,8 +3,8 @@ import { groupBy } from '../../events/group-by.ts';
 import type { Work } from '../../events/slices.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
-import { PROMPT_MS } from '../verdict/outage-times.ts';
 import { spanIndex } from '../verdict/span-index.ts';
+import { PROMPT_MS } from '../verdict/spans.ts';
 import { pointOf } from './episodes.ts';
 import type { PeriodLog } from './periods.ts';
 import { type Claim, overlapOf, stretchOf } from './service-times.ts';
@@ -18,10 +18,10 @@ export function* silentUses(
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const byExit = new Map([...groupBy(uses, ({ tcp }) => tcp)].map(([exit, own]) => [exit, spanIndex(own)]));
   const silences = yield* silencesIn(log, () => undefined, first, last);
-  return silences.flatMap(({ subject_id, since, began_by, until }) => {
+  return silences.flatMap(({ about, since, began_by, until }) => {
     // An idle exit is heard only now and then, so its last packet does not date the failure.
     const span = { from: Date.parse(began_by) - Date.parse(since) <= PROMPT_MS ? since : began_by, until };
-    return (byExit.get(subject_id)?.near(span) ?? []).map(
+    return (byExit.get(about.id)?.near(span) ?? []).map(
       (use): Claim => ({
         ...overlapOf(stretchOf(span), stretchOf(use)),
         ...{ service_id: use.service_id, peer_id: log.origin, traffic: 'failed', is_partial: false },

@@ -1,9 +1,9 @@
-/** The one builder of the merge's input for a past time. Agents and copied logs are its sources. */
+/** Asks agents and copied logs for the replies about a past time. */
 import { driftText } from '../../events/text/repair-text.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { evidenceOf } from './evidence.ts';
 import { storyOf } from './merge.ts';
 import type { Roster } from './roster.ts';
-import { DETECTION_SPREAD_MS, distance, endOf, MAX_ONSET_MS, type Span } from './spans.ts';
+import { distance, MAX_ONSET_MS, type Span } from './spans.ts';
 import type { Account, Evidence } from './story.ts';
 
 export interface Query {
@@ -52,20 +52,8 @@ export interface Outline {
   readonly has_older_changes: boolean;
 }
 
-/** Something that happened on one host and is no problem of its traffic. */
-export interface Note {
-  readonly kind: 'change' | 'drift' | 'repair';
-  readonly time: string;
-  readonly until: string | null;
-  readonly type: string;
-  readonly text: string;
-  readonly details: readonly string[];
-}
-
 /** The part of the past that only one member knows. The reply of `GET /v1/history/record`. */
-export interface HostRecord extends Pick<Account, 'conditions' | 'periods' | 'downtimes' | 'hubs'> {
-  readonly notes?: readonly Note[];
-}
+export type HostRecord = Pick<Account, 'conditions' | 'periods' | 'downtimes' | 'hubs' | 'notes'>;
 
 export interface RecordQuery {
   readonly since: string;
@@ -87,7 +75,6 @@ export interface Source {
 
 export interface Collected extends Evidence, Omit<Outline, 'roster'> {
   readonly since: string;
-  readonly accounts: readonly (Account & HostRecord)[];
 }
 
 /** An agent before 1.10 has the same record in three answers, with only the last repair of each item. */
@@ -102,63 +89,6 @@ export const olderRecord = (
     ...{ time: one.found_at, until: one.repaired_at, text: driftText(one) },
   })),
 });
-
-/**
- * A copied log ends, and that is no fault of its host. The problems at its end still last if the copy is as new as the question.
- * @param keepsEnd the question is about a time after the end
- */
-function accountOf(
-  peer_id: string,
-  record: HostRecord,
-  until: string,
-  keepsEnd: boolean,
-): Account & HostRecord {
-  const { conditions, periods, downtimes = [], hubs, notes = [] } = record;
-  const ends_at = keepsEnd ? undefined : downtimes.find(({ cause }) => cause === 'log_ended')?.from;
-  if (!ends_at) return { peer_id, conditions, periods, downtimes, hubs, notes };
-  const end = Date.parse(until) - Date.parse(ends_at) <= DETECTION_SPREAD_MS ? null : ends_at;
-  const cut = <One extends { readonly until?: string | null }>(one: One): One =>
-    (one.until ?? ends_at) === ends_at ? { ...one, until: end } : one;
-  const isRecorded = ({ cause }: { readonly cause: string }) => cause !== 'log_ended';
-  return {
-    ...{ peer_id, ends_at, notes },
-    conditions: conditions.map(cut),
-    periods: periods.filter(isRecorded).map(cut),
-    downtimes: downtimes.filter(isRecorded).map(cut),
-    hubs: hubs && {
-      uses: hubs.uses.map(cut),
-      periods: hubs.periods.flatMap((one) =>
-        isRecorded(one.period) ? { ...one, period: cut(one.period) } : [],
-      ),
-    },
-  };
-}
-
-function evidenceOf(
-  outline: Outline,
-  roster: Roster,
-  records: ReadonlyMap<string, HostRecord | string>,
-): Collected {
-  const { since, until } = outline;
-  const accounts = [...records].flatMap(([id, record]) => {
-    if (typeof record === 'string') return [];
-    const isAfterEnd = record.downtimes?.some(
-      ({ cause, from }) => cause === 'log_ended' && (from ?? '') <= since,
-    );
-    return accountOf(id, record, until, id === outline.peer_id && isAfterEnd === true);
-  });
-  const lastOf = (id: string): number =>
-    Math.min(Date.parse(until), endOf(roster.members.find((one) => one.id === id) ?? { from: null, until }));
-  const missing = [
-    ...[...records].flatMap(([peer_id, error]) => (typeof error === 'string' ? { peer_id, error } : [])),
-    ...accounts.flatMap(({ peer_id, ends_at }) =>
-      ends_at && lastOf(peer_id) - Date.parse(ends_at) > DETECTION_SPREAD_MS
-        ? { peer_id, error: `the copy of its log ends at ${utcText(ends_at)}` }
-        : [],
-    ),
-  ];
-  return { ...outline, roster, accounts, missing };
-}
 
 export async function collect(source: Source, query: Query): Promise<Collected> {
   const outline = await source.outline(query);
@@ -176,7 +106,7 @@ export async function collect(source: Source, query: Query): Promise<Collected> 
     return all;
   }
   const records = await withCopies(first, { since, until, network });
-  const evidence = evidenceOf(outline, outline.roster, records);
+  const evidence = { ...outline, ...evidenceOf(outline.roster, records, outline) };
 
   // An outage often begins with a part that is over by the start of the range.
   const soon = new Date(Date.parse(since) + 2 * MAX_ONSET_MS).toISOString();
@@ -198,9 +128,6 @@ export async function collect(source: Source, query: Query): Promise<Collected> 
   const answering = members.filter(({ id }) => typeof first.get(id) === 'object');
   const again = await source.records(answering, { ...wider, network }, outline);
   const whole = await withCopies(new Map([...first, ...again]), { ...wider, network });
-  return evidenceOf(
-    outline,
-    roster,
-    new Map([...records, ...[...whole].filter(([, one]) => typeof one !== 'string')]),
-  );
+  const replies = new Map([...records, ...[...whole].filter(([, one]) => typeof one !== 'string')]);
+  return { ...outline, ...evidenceOf(roster, replies, outline) };
 }

@@ -3,7 +3,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { type Problem, problemOf } from '../../events/problems.ts';
 import { HEADLINES } from '../../events/text/deviation-text.ts';
 import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../events/time/period.ts';
-import type { RosterIndex } from './roster.ts';
+import { indexRoster, type RosterIndex } from './roster.ts';
 import { indexSpans, spanIndex } from './span-index.ts';
 import {
   byStart,
@@ -15,7 +15,15 @@ import {
   spanOver,
   startOf,
 } from './spans.ts';
-import type { Account, Consequence, Incident, Severity } from './story.ts';
+import type {
+  Account,
+  AffectedService,
+  ClusterIncident,
+  Consequence,
+  Evidence,
+  Incident,
+  Severity,
+} from './story.ts';
 
 const SEVERITIES = ['critical', 'warning', 'info'] as const;
 
@@ -37,6 +45,18 @@ export interface Item extends Consequence {
 export interface Group {
   readonly root: Item;
   readonly parts: readonly Item[];
+}
+
+/** An incident as one host sees it. Its span is that of all its parts. */
+export interface Report extends Group, Span {
+  readonly host: string;
+}
+
+/** An incident of the cluster that still takes reports. Members and services are IDs. */
+export interface Draft extends Span, Pick<ClusterIncident, 'cause' | 'summary' | 'detail' | 'began_by'> {
+  readonly members: readonly string[];
+  readonly reports: Report[];
+  readonly inferred: readonly Omit<AffectedService, 'name'>[];
 }
 
 export const worst = (all: readonly Severity[]): Severity =>
@@ -82,34 +102,25 @@ function itemOfPeriod(given: Account['periods'][number], roster: RosterIndex): I
   };
 }
 
-/**
- * The log has the name that the subject had at that time, and the code says of what kind it is. An uplink is `DEVICE` on its own host,
- * and `DEVICE of peer NAME` on others. The text gets today's name.
- */
-function itemOfCondition(condition: Account['conditions'][number], host: string, roster: RosterIndex): Item {
-  const { code, severity, subject, since: from = null, until = null, times = 1 } = condition;
-  const [, device, owner] =
-    (code.startsWith('uplink-') && /^(\S+)(?: of peer (.+))?$/s.exec(subject ?? '')) || [];
-  const kind = /^(service|traffic|tunnel|site)-/.test(code) ? 'service' : 'peer';
-  const name = (device ? owner : subject) ?? undefined;
-  const id = condition.subject_id ?? (name && roster.idOf(kind, name, { from }));
-  const text = id
-    ? condition.text.replace(`${kind} ${name}`, () => `${kind} ${roster.nameOf(id)}`)
-    : condition.text;
+/** The text gets the subject's present name. */
+function itemOfCondition(condition: Account['conditions'][number], roster: RosterIndex): Item {
+  const { code, severity, subject, about, since: from = null, until = null, times = 1 } = condition;
+  const { kind, id = '', name = '', uplink } = about ?? {};
+  const text = condition.text.replace(`${kind} ${name}`, () => `${kind} ${roster.nameOf(id, name)}`);
   return {
     ...{ cause: code, severity, from, until },
     problem: problemOf(code),
-    subject: device ? subject : (id ?? subject),
+    subject: about && !uplink ? id : subject,
     text: text.replace(/\.$/, '') + (times > 1 ? ` (${times} times)` : ''),
     ...(condition.began_by && { beganBy: condition.began_by }),
-    ...(device && { uplink: { device, owner: id ?? owner ?? host } }),
+    ...(uplink && { uplink: { device: uplink, owner: id } }),
   };
 }
 
-function itemsOf({ peer_id, conditions, periods }: Account, roster: RosterIndex): readonly Item[] {
+function itemsOf({ conditions, periods }: Account, roster: RosterIndex): readonly Item[] {
   const items = periods.map((period) => itemOfPeriod(period, roster));
   const places = indexSpans(items.keys(), (at) => items[at] as Item);
-  for (const condition of conditions.map((one) => itemOfCondition(one, peer_id, roster))) {
+  for (const condition of conditions.map((one) => itemOfCondition(one, roster))) {
     const { subject, severity, problem } = condition;
     const repeats = (one: Item) =>
       one.subject === subject &&
@@ -198,6 +209,15 @@ export function incidentOf({ root, parts }: Group): Incident {
   };
 }
 
-/** The incidents as one host sees them, oldest first. */
-export const incidentsOf = (account: Account, roster: RosterIndex): readonly Incident[] =>
-  groupsOf(account, roster).map(incidentOf);
+/** The incidents as each host sees them, oldest first. */
+export const incidentsOf = ({ roster, accounts }: Evidence): readonly Incident[] =>
+  accounts.flatMap((one) => groupsOf(one, indexRoster(roster)).map(incidentOf));
+
+/** For each condition of one account: the ID of the unreachable peer that explains it. */
+export function lostPeersIn({ roster, accounts: [account] }: Evidence): readonly (string | undefined)[] {
+  const peerOf = new Map<string, string>();
+  for (const { root, parts } of account ? groupsOf(account, indexRoster(roster)) : [])
+    for (const one of root.cause === 'peer-unreachable' ? parts : [])
+      if (one !== root && root.subject) peerOf.set(`${one.cause} ${one.subject}`, root.subject);
+  return account?.conditions.map(({ code, about }) => peerOf.get(`${code} ${about?.id}`)) ?? [];
+}

@@ -1,13 +1,14 @@
 /**
  * Merges the accounts of the members into the incidents of the cluster. Each host's items are grouped by their first cause
- * (incidents.ts), and those reports by the site at fault. The table of problems says which incident explains which report. Pure.
+ * (incidents.ts), and those reports by the member at fault. The table of problems says which incident explains which report. Pure.
  */
 import { groupBy } from '../../events/group-by.ts';
 import { FAULTS, type Fault, type Link, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause, isPartial } from '../../events/time/period.ts';
 import { faultsAtHubs } from './hubs.ts';
-import { groupsOf, type Item, incidentOf, mayCause, worst } from './incidents.ts';
-import { type Draft, isHearsay, lostPeers, outagesOf, type Report } from './outages.ts';
+import { type Draft, groupsOf, type Item, incidentOf, mayCause, type Report, worst } from './incidents.ts';
+import { lostPeers, witnessesOf } from './losses.ts';
+import { outageDrafts } from './outage-drafts.ts';
 import { indexRoster, type RosterIndex } from './roster.ts';
 import { indexSpans } from './span-index.ts';
 import {
@@ -24,7 +25,7 @@ import type { Account, AffectedService, ClusterIncident, Evidence, Incident, Sto
 import { listText } from './story-text.ts';
 
 type Run = readonly [Report, ...Report[]];
-type Head = Pick<Draft, 'sites' | 'summary' | 'detail'>;
+type Head = Pick<Draft, 'members' | 'summary' | 'detail'>;
 
 const GRAVEST_FIRST = ['direct', 'refused', 'failed', 'unknown', 'fallback'];
 
@@ -99,13 +100,12 @@ function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report
       ?.has(
         cause === 'exit_down' || cause === 'standby_only' ? `${hub?.service}` : `${hub?.service} ${cause}`,
       ) ?? true;
-  // An older member cannot read a narrowed route or one that names a site, so the ends of the service overrule it.
-  function isRefuted(host: string, { code, subject, since }: Account['conditions'][number]) {
-    const from = since ?? null;
+  // An older member cannot read a narrowed route or one that names a member, so the ends of the service overrule it.
+  function isRefuted(host: string, { code, about, since }: Account['conditions'][number]) {
     if (code !== 'service-without-route') return false;
-    const ends = roster.endsOf(roster.idOf('service', subject ?? '', { from }) ?? null, { from });
+    const ends = roster.endsOf(about?.id ?? null, { from: since ?? null });
     const lacksIt = ({ peer_id, conditions }: Account) =>
-      ends.includes(peer_id) && !conditions.some((one) => one.code === code && one.subject === subject);
+      ends.includes(peer_id) && !conditions.some((one) => one.code === code && one.about?.id === about?.id);
     return !ends.includes(host) && accounts.some(lacksIt);
   }
   return accounts.flatMap(({ peer_id, conditions, periods, hubs: own, downtimes = [] }) => {
@@ -141,33 +141,34 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
   function departedIn(report: Report): string | undefined {
     const { host, root } = report;
     if (root.cause === 'left-cluster') return host;
-    const sites = root.problem.loses ? [host, ...lostPeers(report, roster)] : endsOf(report);
-    return sites.find((site) => roster.hasLeft(site, report, DETECTION_SPREAD_MS));
+    const members = root.problem.loses ? [host, ...lostPeers(report, roster)] : endsOf(report);
+    return members.find((member) => roster.hasLeft(member, report, DETECTION_SPREAD_MS));
   }
   function faultOf(report: Report): Fault {
     const { fault = 'other', loses } = report.root.problem;
-    if (isHearsay(report)) return 'other';
+    // A period of a hub, which that hub's own account does not confirm.
+    if ((report.root.hub?.id ?? report.host) !== report.host) return 'other';
     if ((loses || fault === 'removal') && departedIn(report)) return 'removal';
     return fault === 'removal' || (fault === 'uplink' && !report.root.uplink) ? 'other' : fault;
   }
 
-  const onHosts = (run: Run, sites = [...new Set(run.map(({ host }) => host))]): Head => ({
-    sites,
-    summary: `on ${namesOf(sites)}`,
+  const onHosts = (run: Run, members = [...new Set(run.map(({ host }) => host))]): Head => ({
+    members,
+    summary: `on ${namesOf(members)}`,
     detail: incidentOf(run[0]).text,
   });
-  const atSite = (
+  const atMember = (
     reports: readonly Report[],
-    siteOf: (one: Report) => string | undefined,
-    tell: (site: string, isOver: boolean, first: Report) => readonly [string, string | null],
+    memberOf: (one: Report) => string | undefined,
+    tell: (member: string, isOver: boolean, first: Report) => readonly [string, string | null],
   ) =>
     mergeBy(
       reports,
-      (one) => siteOf(one) ?? '',
+      (one) => memberOf(one) ?? '',
       (run) => {
-        const site = siteOf(run[0]) ?? '';
-        const [summary, detail] = tell(roster.nameOf(site), spanOver(run).until !== null, run[0]);
-        return { sites: [site], summary, detail };
+        const member = memberOf(run[0]) ?? '';
+        const [summary, detail] = tell(roster.nameOf(member), spanOver(run).until !== null, run[0]);
+        return { members: [member], summary, detail };
       },
     );
   function sameProblem({ root }: Report): string {
@@ -182,7 +183,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     mergeBy(reports, sameProblem, (run) => {
       const { cause, subject } = run[0].root;
       const isOfPeer = cause.startsWith('peer-') && subject !== null && roster.has(subject);
-      return { ...onHosts(run), ...(isOfPeer && { sites: [subject] }) };
+      return { ...onHosts(run), ...(isOfPeer && { members: [subject] }) };
     });
   /** Both hosts report that their clocks differ. The wrong clock is the one that differs from more of the others, if they say so. */
   function clocks(run: Run): Head {
@@ -191,31 +192,31 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       ...(roster.has(root.subject) ? [`${root.subject}`] : []),
     ]);
     const all = [...new Set(pairs.flat())];
-    const common = all.filter((site) => pairs.every((pair) => pair.includes(site)));
+    const common = all.filter((member) => pairs.every((pair) => pair.includes(member)));
     // The peers of a single reporter may each have another wrong time.
     const isOwnWord = pairs.every((pair) => pair.length > 1 && pair[0] === common[0]);
-    const sites = common.length > 0 && !isOwnWord ? common : all;
+    const members = common.length > 0 && !isOwnWord ? common : all;
     const isOver = spanOver(run).until !== null;
     const summary =
-      sites.length === 1
-        ? `the clock of ${namesOf(sites)} ${isOver ? 'was' : 'is'} wrong`
-        : `the clocks of ${namesOf(sites)} ${isOver ? 'differed' : 'differ'}`;
-    return { sites, summary, detail: `on ${namesOf([run[0].host])}: ${run[0].root.text}` };
+      members.length === 1
+        ? `the clock of ${namesOf(members)} ${isOver ? 'was' : 'is'} wrong`
+        : `the clocks of ${namesOf(members)} ${isOver ? 'differed' : 'differ'}`;
+    return { members, summary, detail: `on ${namesOf([run[0].host])}: ${run[0].root.text}` };
   }
 
   const incidentsOf: Readonly<Record<Fault, (reports: readonly Report[]) => readonly Draft[]>> = {
     lost_record: (reports) =>
-      atSite(
+      atMember(
         reports,
         ({ host }) => host,
-        (site, _, { root }) => [`the state of ${site} is unknown`, CAUSES[root.cause as Cause]],
+        (member, _, { root }) => [`the state of ${member} is unknown`, CAUSES[root.cause as Cause]],
       ),
     removal: (reports) =>
-      atSite(reports, departedIn, (site, isOver, { root }) => [
-        `${site} ${isOver ? 'was' : 'is'} no longer a member`,
+      atMember(reports, departedIn, (member, isOver, { root }) => [
+        `${member} ${isOver ? 'was' : 'is'} no longer a member`,
         root.cause === 'left-cluster' ? root.text : null,
       ]),
-    outage: (reports) => outagesOf(evidence, roster, reports),
+    outage: (reports) => outageDrafts(witnessesOf(evidence, roster, reports)),
     uplink: (reports) =>
       mergeBy(reports, sameProblem, (run) => {
         const { owner = '' } = run[0].root.uplink ?? {};
@@ -223,16 +224,16 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       }),
     clock: (reports) => mergeBy(reports, () => '', clocks),
     lan: (reports) =>
-      atSite(reports, exitOf, (site, isOver) => [
-        `${site} ${isOver ? 'could not' : 'cannot'} reach the servers in its network`,
+      atMember(reports, exitOf, (member, isOver) => [
+        `${member} ${isOver ? 'could not' : 'cannot'} reach the servers in its network`,
         null,
       ]),
     other: others,
   };
 
-  function isLinked(link: Link, { sites, reports, inferred }: Draft, report: Report): boolean {
+  function isLinked(link: Link, { members, reports, inferred }: Draft, report: Report): boolean {
     const { subject, uplink } = report.root;
-    const isAt = (site: string | null | undefined): boolean => sites.includes(site ?? '');
+    const isAt = (member: string | null | undefined): boolean => members.includes(member ?? '');
     const hasLost = () => reports.some(({ host, root }) => host === subject || root.subject === subject);
     const affects = () =>
       inferred.some(({ id }) => id === subject) ||
@@ -247,7 +248,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       ends: () => endsOf(report).some(isAt),
       tunnel: () => endsOf(report).slice(0, 2).some(isAt),
       service: affects,
-      entry: () => affects() || (sites.length === 1 && isAt(endsOf(report)[0])),
+      entry: () => affects() || (members.length === 1 && isAt(endsOf(report)[0])),
       exit: () => affects() || isAt(exitOf(report)),
     };
     return tests[link]();
@@ -285,14 +286,14 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
 }
 
 function finish(draft: Draft, roster: RosterIndex): ClusterIncident {
-  const { reports, inferred, sites, ...head } = draft;
+  const { reports, inferred, members, ...head } = draft;
   const parts = reports.flatMap(({ host, parts }) =>
     parts.map((one) => ({ ...one, host: roster.nameOf(host) })),
   );
   return {
     ...head,
-    sites: sites.map((id) => roster.nameOf(id)),
-    site_ids: sites,
+    sites: members.map((id) => roster.nameOf(id)),
+    site_ids: members,
     from: head.from ?? parts.flatMap(({ from }) => from ?? []).sort()[0] ?? null,
     text: head.detail === null ? head.summary : `${head.summary}: ${head.detail}`,
     severity: worst([
@@ -306,14 +307,13 @@ function finish(draft: Draft, roster: RosterIndex): ClusterIncident {
   };
 }
 
-const isUnrouted = ({ cause, until }: Pick<Incident, 'cause' | 'until'>): boolean =>
+export const isUnrouted = ({ cause, until }: Pick<Incident, 'cause' | 'until'>): boolean =>
   cause === 'no_route' && until === null;
 
 export interface Merged {
   readonly incident: ClusterIncident;
   /** The first cause, as its host recorded it. A host without services has no item for its downtime. */
   readonly root: Item | undefined;
-  readonly isUnrouted: boolean;
 }
 
 export type MergeResult = Pick<Story, 'missing'> & { readonly merged: readonly Merged[] };
@@ -325,11 +325,7 @@ export function merge(evidence: Evidence): MergeResult {
   const lasting = drafts.filter(({ until }) => until === null).flatMap(({ reports }) => reports);
   return {
     merged: drafts
-      .map((one) => ({
-        incident: finish(one, roster),
-        root: one.reports[0]?.root,
-        isUnrouted: isUnrouted(one),
-      }))
+      .map((one) => ({ incident: finish(one, roster), root: one.reports[0]?.root }))
       .sort((a, b) => byStart(a.incident, b.incident)),
     missing: evidence.missing.map((one) => ({
       ...one,
@@ -342,10 +338,9 @@ export function merge(evidence: Evidence): MergeResult {
 }
 
 export function storyOf(evidence: Evidence, { merged, missing } = merge(evidence)): Story {
-  const those = (unrouted: boolean) =>
-    merged.flatMap((one) => (one.isUnrouted === unrouted ? one.incident : []));
-  const unrouted = those(true).filter(({ from }) => (from ?? '') >= (evidence.since ?? ''));
-  return { incidents: those(false), unrouted, missing };
+  const all = merged.map(({ incident }) => incident);
+  const unrouted = all.filter((one) => isUnrouted(one) && (one.from ?? '') >= (evidence.since ?? ''));
+  return { incidents: all.filter((one) => !isUnrouted(one)), unrouted, missing };
 }
 
 /**

@@ -1,9 +1,12 @@
-/** The verdict in the answer of an agent of any version. Agents up to 1.7 send none, so it follows from their other fields. */
+/** Reads the answers of older agents. Those up to 1.7 send no verdict, and those up to 1.10 only the name of a condition's subject. */
+import type { About } from '../../events/about.ts';
 import { readStopReason } from '../../events/reasons/older.ts';
 import type { Measure } from '../../events/text/deviation-text.ts';
 import { countedFault } from '../../events/time/period.ts';
 import type { Verdict } from '../../events/verdict.ts';
 import { planeFacts, reconcilerFacts } from './facts.ts';
+import type { RosterIndex } from './roster.ts';
+import type { Account } from './story.ts';
 import { verdictOn } from './verdict.ts';
 
 type Outage = { readonly since: string; readonly reason: string };
@@ -14,7 +17,9 @@ type Plane = {
 };
 
 /** The fields of a service that bear on its traffic. */
-export interface AnsweredService {
+export type AnsweredService = { readonly verdict: Verdict } | OlderService;
+
+interface OlderService {
   readonly verdict?: Verdict;
   readonly target_peer_id: string;
   readonly on_failure: 'direct' | 'reject';
@@ -31,7 +36,7 @@ export interface AnsweredService {
  */
 export function verdictIn(service: AnsweredService, isEntry: boolean, entry?: string): Verdict {
   if (service.verdict !== undefined) return service.verdict;
-  const { on_failure, status, carried_by: tcp, tunnel, target_peer_id } = service;
+  const { on_failure, status, carried_by: tcp, tunnel, target_peer_id, ...older } = service as OlderService;
   const { state, reason } = status['firewall'] ?? {};
   const stop = state === 'pending' && reason ? readStopReason(reason) : undefined;
   const hasDeparted = stop?.peer !== undefined && stop.peer === entry;
@@ -45,10 +50,24 @@ export function verdictIn(service: AnsweredService, isEntry: boolean, entry?: st
     ...(stop ? {} : reconcilerFacts(status)),
     planes: isEntry
       ? {
-          tcp: planeFacts(tcp?.peer_id ?? target_peer_id, tcp?.skipped, service.unreachable),
+          tcp: planeFacts(tcp?.peer_id ?? target_peer_id, tcp?.skipped, older.unreachable),
           tunnel: planeFacts(tunnel?.peer_id ?? target_peer_id, tunnel?.skipped, tunnel?.unreachable),
         }
       : undefined,
-    counted: service.deviations?.map((one) => countedFault(one, on_failure, one.since)),
+    counted: older.deviations?.map((one) => countedFault(one, on_failure, one.since)),
   });
+}
+
+/** The code tells the kind. An uplink is `DEVICE` on its own host, and `DEVICE of peer NAME` on others. */
+export function olderAbout(
+  { code, subject, since }: Account['conditions'][number],
+  host: string,
+  roster: RosterIndex,
+): About | null {
+  const [, uplink, owner] =
+    (code.startsWith('uplink-') && /^(\S+)(?: of peer (.+))?$/s.exec(subject ?? '')) || [];
+  const kind = /^(service|traffic|tunnel|site)-/.test(code) ? 'service' : 'peer';
+  const name = (uplink ? owner : subject) ?? '';
+  const id = roster.idOf(kind, name, { from: since ?? null }) ?? (uplink && (owner ?? host));
+  return id ? { kind, id, name, ...(uplink && { uplink }) } : null;
 }

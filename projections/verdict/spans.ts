@@ -11,6 +11,8 @@ export interface Span {
 export const DETECTION_SPREAD_MS = 15_000;
 /** All hosts notice and record one fault within this time. */
 export const MAX_ONSET_MS = 60_000;
+/** The hosts of a site in use notice its silence within this time, and it has then begun with the last packet. */
+export const PROMPT_MS = 5_000;
 
 /** The merge compares each time with many others, and parsing them would be most of its work. */
 const parsed = new Map<string, number>();

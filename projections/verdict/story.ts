@@ -1,4 +1,5 @@
 /** The input and the output of `storyOf` (merge.ts). The input goes by ID, and the output adds the names. */
+import type { About } from '../../events/about.ts';
 import type { Lapse } from '../../events/time/period.ts';
 import type { ExitUse, HubPeriod } from './hubs.ts';
 import type { Roster } from './roster.ts';
@@ -18,6 +19,16 @@ export interface Incident extends Consequence {
   readonly consequences: readonly Consequence[];
 }
 
+/** Something that happened on one host and is no problem of its traffic. */
+export interface Note {
+  readonly kind: 'change' | 'drift' | 'repair';
+  readonly time: string;
+  readonly until: string | null;
+  readonly type: string;
+  readonly text: string;
+  readonly details: readonly string[];
+}
+
 /** One member's knowledge of a time: the present, a past moment or a range. */
 export interface Account {
   readonly peer_id: string;
@@ -30,7 +41,8 @@ export interface Account {
     readonly since?: string;
     readonly until?: string | null;
     readonly times?: number;
-    readonly subject_id?: string;
+    /** Absent in the reply of an agent before 1.11. */
+    readonly about?: About | null | undefined;
     /** Set if `since` and `until` are the times at which the subject was last heard, and heard again. The outage had begun by then. */
     readonly began_by?: string;
   }[];
@@ -51,8 +63,10 @@ export interface Account {
   }[];
   /** The reply of `GET /v1/hubs`. */
   readonly hubs?: { readonly uses: readonly ExitUse[]; readonly periods: readonly HubPeriod[] } | undefined;
+  readonly notes?: readonly Note[] | undefined;
 }
 
+/** Only `evidenceOf` makes one. */
 export interface Evidence {
   readonly roster: Roster;
   readonly accounts: readonly Account[];

@@ -1,12 +1,12 @@
 /** The cluster's timeline: changes, incidents, drift and repairs in the order of time. Pure. */
 import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import { causeText } from '../../events/time/period.ts';
-import type { Change, Collected, Focus, Note } from './collect.ts';
-import { type Merged, merge } from './merge.ts';
+import type { Change, Collected, Focus } from './collect.ts';
+import { isUnrouted, type Merged, merge } from './merge.ts';
 import { indexRoster } from './roster.ts';
 import { indexSpans } from './span-index.ts';
 import { compareTexts, DETECTION_SPREAD_MS, isNear, spanOver } from './spans.ts';
-import type { AffectedService, Severity, Story } from './story.ts';
+import type { AffectedService, Note, Severity, Story } from './story.ts';
 
 export const ENTRY_KINDS = ['change', 'incident', 'plaintext', 'drift', 'repair', 'unknown'] as const;
 
@@ -50,8 +50,8 @@ export interface Timeline {
 const WRITE_MS = 100;
 
 /** A network that has left its site may be blocked instead. */
-const isLeak = ({ incident, isUnrouted }: Merged): boolean =>
-  isUnrouted && incident.services.some(({ traffic }) => traffic === 'direct');
+const isLeak = ({ incident }: Merged): boolean =>
+  isUnrouted(incident) && incident.services.some(({ traffic }) => traffic === 'direct');
 
 function kindOf(one: Merged): Entry['kind'] {
   const { fault, isDrift } = problemOf(one.incident.cause);
@@ -115,7 +115,7 @@ export function timelineOf(
   function isNews(one: Merged): boolean {
     const { severity, cause, from, services } = one.incident;
     if (severity === 'info') return isAgentEnd(cause);
-    const isGrave = one.isUnrouted ? isLeak(one) : severity === 'critical' || services.length > 0;
+    const isGrave = isUnrouted(one.incident) ? isLeak(one) : severity === 'critical' || services.length > 0;
     return isGrave || (from ?? '') >= since;
   }
 

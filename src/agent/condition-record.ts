@@ -81,6 +81,8 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
   const episodes = new Map<string, Episode>();
   /** By key: the monotonic time at which the whole burst is available again. */
   const spentUntil = new Map<string, number>();
+  /** By key: the ID that this run has recorded for the subject. */
+  const identified = new Map<string, string | undefined>();
   let reviewedAt = clock.monotonic();
 
   const subjectOf = ({ finding: { deviation } }: Episode) =>
@@ -92,6 +94,15 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
   function began(episode: Episode): AnyNewEvent {
     const { prefix, entity } = subjectOf(episode);
     return { type: `${prefix}began`, entity, data: dataOf(episode, wall) };
+  }
+
+  /** The released events have only a name. The entity of a deviation is its service already. */
+  function identify(key: string, { code, subject, about, deviation }: Finding): readonly AnyNewEvent[] {
+    if (deviation || subject === undefined || (identified.has(key) && identified.get(key) === about?.id))
+      return [];
+    identified.set(key, about?.id);
+    const data = { code, subject: cut(subject) ?? '', about: about ?? null };
+    return [{ type: 'condition.identified', entity: host, data }];
   }
 
   const counted = (episode: Episode): AnyNewEvent => ({
@@ -140,7 +151,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
       const isKnown = (one: Finding): number => Number(episodes.has(keyOf(one)));
       const named = alike.toSorted((a, b) => isKnown(b) - isKnown(a)).slice(0, MOST_SUBJECTS);
       const text = `${alike.length - MOST_SUBJECTS} more of the kind ${first.code}.`;
-      return [...named, { ...first, subject: OTHERS, text }];
+      return [...named, { ...first, subject: OTHERS, about: undefined, text }];
     });
   }
 
@@ -195,7 +206,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
         if (episode.isRecorded) events.push(...grown(episode, now));
         if (episode.isRecorded || (!finding.deviation && !isConfirmed(episode, now))) continue;
         episode.isRecorded = true;
-        events.push(began(episode));
+        events.push(...identify(key, finding), began(episode));
       }
       return events;
     },

@@ -300,11 +300,21 @@ export const lockResource = (lock: LockView | undefined) =>
       };
 
 /** A health condition that holds. */
-export const conditionResource = ({ code, severity, area, subject, text, remedy, steps }: Finding) => ({
+export const conditionResource = ({
+  code,
+  severity,
+  area,
+  subject,
+  about,
+  text,
+  remedy,
+  steps,
+}: Finding) => ({
   code,
   severity,
   area,
   subject: subject ?? null,
+  about: about ?? null,
   text,
   remedy,
   steps: [...steps],

@@ -2,10 +2,11 @@
 
 import { Gauge } from 'prom-client';
 import { isLimited } from '../../projections/roles.ts';
-import { accountNow } from '../../projections/verdict/accounts.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { rosterOf } from '../../projections/verdict/roster.ts';
 import { isMember } from '../commands/peers.ts';
+import { about } from '../health/conditions/of-facts.ts';
 import type { ApiContext } from './context.ts';
 import { peerStatus } from './resources.ts';
 
@@ -24,14 +25,11 @@ function silentServices(context: ApiContext) {
   const peers = watchedPeers(context).filter(({ state }) => state === 'unreachable');
   if (own === undefined || peers.length === 0 || isLimited(views, own.id)) return [];
   const conditions = peers.map(
-    ({ name }) => ({ code: 'peer-unreachable', severity: 'critical', subject: name, text: '' }) as const,
+    (peer) => ({ code: 'peer-unreachable', severity: 'critical', text: '', ...about('peer', peer) }) as const,
   );
   const members = views.peers.list().map((peer) => ({ ...peer, member: isMember(peer) }));
-  const { incidents } = storyOf({
-    roster: rosterOf(views.services.list(), members),
-    accounts: [accountNow(own.id, { conditions, peers }, [])],
-    missing: [],
-  });
+  const roster = rosterOf(views.services.list(), members);
+  const { incidents } = storyOf(evidenceOf(roster, [[own.id, { conditions, peers }]]));
   const fates = new Map(incidents.flatMap((one) => one.services.map(({ id, traffic }) => [id, traffic])));
   return views.services.list().flatMap(({ id: service, name, source_peer_id }) => {
     const [site, traffic] = [peers.find(({ id }) => id === source_peer_id)?.name, fates.get(service)];

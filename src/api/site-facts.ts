@@ -109,6 +109,7 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
       id !== layout?.hub_id && (from === id || to === id);
   return {
     sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
+      id,
       name,
       gateways: gateways.length,
       hasSharedAddress: shared_address !== null,

@@ -1,11 +1,11 @@
 /** Loads the report of every member about the moment of the timeline, and merges them into the incidents of the cluster. */
 
 import type { Answer } from '../../cli/answers.ts';
-import { accountNow } from '../../projections/verdict/accounts.ts';
+import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { atHubs, atSilentHubs, throughHubs } from '../../projections/verdict/hubs.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { rosterOf } from '../../projections/verdict/roster.ts';
-import type { Account, Story } from '../../projections/verdict/story.ts';
+import type { Story } from '../../projections/verdict/story.ts';
 import type { Network, Observation } from './answers.ts';
 import type { Asking } from './api.ts';
 import { askEach } from './members.ts';
@@ -89,18 +89,10 @@ export function withHubs(row: Observation, entry: string, reports: Reports): Obs
 }
 
 export function storyIn({ sites, services }: Network, reports: Reports): Story {
-  const byId = new Map(services.map((one) => [one.id, one]));
-  function accountOf(id: string, { observations, status, problems, hubs }: Report): Account {
-    if (problems) return { ...problems, peer_id: id, hubs };
-    const verdicts = observations.flatMap(({ id: service, verdict }) => {
-      const { name, source_peer_id } = byId.get(service) ?? {};
-      return name && verdict ? { id: service, name, verdict, isEntry: source_peer_id === id } : [];
-    });
-    return { ...accountNow(id, status ?? { conditions: [], peers: [] }, verdicts), hubs };
+  function replyOf({ observations, status, problems, hubs }: Report) {
+    const services = observations.flatMap(({ id, verdict }) => (verdict ? { id, verdict } : []));
+    return { ...(problems ?? { peers: [], ...status, services }), hubs };
   }
-  return storyOf({
-    roster: rosterOf(services, sites),
-    accounts: [...reports].flatMap(([id, report]) => (report ? accountOf(id, report) : [])),
-    missing: [...reports].flatMap(([id, report]) => (report ? [] : { peer_id: id, error: 'no reply' })),
-  });
+  const replies = [...reports].map(([id, one]) => [id, one ? replyOf(one) : 'no reply'] as const);
+  return storyOf(evidenceOf(rosterOf(services, sites), replies));
 }

@@ -1,3 +1,4 @@
+import type { About } from '../../events/about.ts';
 import type { Step } from '../../events/remedy.ts';
 import type { DeviationFacts, Facts } from './facts.ts';
 
@@ -38,6 +39,8 @@ export interface Advice extends Step {
 export interface Instance {
   /** What it is about when there can be several; a name an operator knows. */
   readonly subject?: string;
+  /** Set if the subject is a peer, one of its uplinks, a service or a site. */
+  readonly about?: About | null | undefined;
   /** What is the matter, on what, why: one sentence. */
   readonly text: string;
   /** What to do, in order. */
@@ -57,8 +60,6 @@ export interface Condition {
   readonly summary: string;
   /** What an operator sees while it holds. */
   readonly symptoms?: readonly string[];
-  /** Not shown while one of these holds: it would only be a consequence. */
-  readonly dependsOn?: readonly string[];
   /** The agent is not ready while it holds. */
   readonly holdsBackReady?: true;
   /** Undefined: the facts to judge by are not there. */

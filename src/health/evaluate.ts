@@ -1,3 +1,4 @@
+import { problemOf } from '../../events/problems.ts';
 import { remedyText } from '../../events/remedy.ts';
 import { fitSteps } from './advice.ts';
 import type { Area, Condition, Finding } from './contract.ts';
@@ -36,7 +37,7 @@ export function evaluate(facts: Facts, conditions: readonly Condition[] = CONDIT
     [...held].map(([code, all]) => [code, new Set(all.map(({ subject }) => subject))]),
   );
   const isConsequence = (condition: Condition, { subject }: Finding) =>
-    condition.dependsOn?.some((code) => {
+    problemOf(condition.code).hiddenBy?.some((code) => {
       const causes = subjects.get(code);
       return causes?.size && (subject === undefined || causes.has(undefined) || causes.has(subject));
     });

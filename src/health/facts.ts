@@ -442,8 +442,6 @@ export interface ServiceFacts {
   readonly isLocked?: boolean;
   /** The agent asked is one of its exits. Only doctor tells. */
   readonly toHere?: boolean;
-  /** The IDs of its entry and exits. Only doctor tells. */
-  readonly ends?: readonly string[];
   /** It enters here, and its traffic goes directly while its exits are down. Only doctor tells. */
   readonly bypassable?: boolean;
   readonly routes: number;
@@ -679,6 +677,7 @@ export interface UndeclaredNetwork {
 
 export interface SiteFacts {
   readonly sites: readonly {
+    readonly id: string;
     readonly name: string;
     readonly gateways: number;
     readonly hasSharedAddress: boolean;

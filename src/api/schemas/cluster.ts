@@ -10,6 +10,7 @@ import { LicenseState } from '../../../events/catalogue/license.ts';
 import { DroppedChange } from '../../../events/catalogue/rewind.ts';
 import { RIGHTS } from '../../../events/remedy.ts';
 import { Nullable, strict, Time } from './fields.ts';
+import { ConditionAbout } from './incidents.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { Resumption } from './traffic.ts';
 
@@ -95,6 +96,7 @@ const HealthCondition = Type.Object(
     severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),
     area: Type.String(),
     subject: Nullable(Type.String()),
+    about: ConditionAbout,
     text: Type.String({ description: 'The problem.' }),
     remedy: Type.String({ description: 'All steps of the fix as one string.' }),
     steps: Type.Optional(Type.Array(RemedyStep, { description: 'Since 1.9.' })),

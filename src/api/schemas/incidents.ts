@@ -1,10 +1,15 @@
 import { Type } from 'typebox';
+import { About } from '../../../events/about.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 export const BeganBy = Type.Optional(
   Type.With(Time, {
     description: 'For the outage of an idle site: it began after the time given, and by this time.',
   }),
+);
+
+export const ConditionAbout = Type.Optional(
+  Nullable(About, { description: 'Null unless the subject is a peer, a service or a site. Since 1.11.' }),
 );
 
 const part = {

@@ -7,7 +7,7 @@ import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { EffectiveAt, LateChanges, ListedEvent, OriginName, Summary } from './events.ts';
 import { CidrText, Nullable, Priority, Reason, RouteNumber, strict, Time } from './fields.ts';
-import { Incidents, Story } from './incidents.ts';
+import { ConditionAbout, Incidents, Story } from './incidents.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
@@ -284,7 +284,7 @@ export const Problems = Type.Object(
                 'For a peer that was not heard from `since` until `until`: the outage had begun by then.',
             }),
           ),
-          subject_id: Type.Optional(Type.String()),
+          about: ConditionAbout,
         },
         strict,
       ),

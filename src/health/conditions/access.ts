@@ -8,7 +8,6 @@ export const ACCESS_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'services',
     summary: 'A `deny` rule has no effect, because `allow` rules match all its traffic.',
-    dependsOn: ['left-cluster'],
     detect: ({ access }) =>
       access?.cancelled.map(({ id, text, by }) => ({
         subject: String(id),

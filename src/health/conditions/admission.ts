@@ -8,7 +8,6 @@ export const ADMISSION_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'license',
     summary: 'The cluster does not require invitations, so any host that has the license can join.',
-    dependsOn: ['left-cluster'],
     detect: of(
       'admission',
       ({ closed }) =>

@@ -64,14 +64,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     area: 'agent',
     summary: 'The agent is not running, or does not respond on its API port.',
     symptoms: ['Agent not responding', 'Connection refused'],
-    dependsOn: [
-      'settings-invalid',
-      'port-taken',
-      'kernel-no-tproxy',
-      'kernel-no-expression',
-      'database-damaged',
-      'peer-key-missing',
-    ],
     detect: of(
       'agent',
       ({ url, silence }, { ports }) =>
@@ -97,7 +89,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'agent',
     summary: 'The running agent and the CLI have different versions.',
-    dependsOn: ['agent-silent'],
     detect: ({ agent }) => {
       if (agent?.version === undefined || agent.cliVersion === undefined) return undefined;
       const text = `the agent is version ${agent.version}, but this CLI is version ${agent.cliVersion}.`;
@@ -112,7 +103,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     area: 'projections',
     summary: 'The agent has just started and is still reading its event log.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: ['agent-silent'],
     holdsBackReady: true,
     detect: ({ agent }) => {
       if (agent?.caughtUp === undefined) return undefined;
@@ -125,7 +115,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'bootstrap',
     summary: 'The agent does not belong to a cluster yet.',
-    dependsOn: ['agent-silent', 'projections-behind'],
     holdsBackReady: true,
     detect: ({ agent }) => {
       if (agent?.bootstrapped === undefined) return undefined;
@@ -189,7 +178,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'API',
     summary: "The API's TLS certificate expires within 30 days.",
-    dependsOn: ['api-certificate-expired'],
     detect: certificateEnds(CERTIFICATE_NOTICE_MS, (day) => `the API's certificate expires on ${day}.`),
   },
   {
@@ -276,7 +264,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     area: 'clock',
     summary:
       'The newest change made on this host is dated in the future. Either the clock is behind now, or it was ahead when the change was made.',
-    dependsOn: ['database-damaged'],
     detect: of(
       'database',
       ({ newestEvent: newest }, { now }) =>
@@ -332,7 +319,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'installation',
     summary: 'Arctic is installed twice. The systemd unit and this command use different installations.',
-    dependsOn: ['unit-missing'],
     detect: of(
       'install',
       ({ unit, program }, { agent }) =>

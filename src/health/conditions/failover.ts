@@ -10,7 +10,6 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary: "A service's fallback exit is down, so it cannot take over if the preferred exit fails.",
-    dependsOn: ['service-direct', 'service-cut-off'],
     detect: ofServicesWith('standbys', (service) => {
       const { id, name, standbys = [] } = service;
       return (
@@ -34,7 +33,6 @@ export const FAILOVER_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary: "A service's exit has no route to the servers.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: ['service-dials-time-out'],
     detect: ofServicesWith('full', (service) => {
       const { id, name, lostDials: lost } = service;
       return (

@@ -3,7 +3,7 @@ import { asFullMember, asOperator, asRoot, on, step } from '../../../events/reme
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
 import { upgradeOn } from '../steps.ts';
-import { of } from './of-facts.ts';
+import { about, of } from './of-facts.ts';
 
 /** Dropped changes stay dropped, so their condition ends by itself. */
 const NOTICE_MS = 7 * 86_400_000;
@@ -24,7 +24,6 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "This host and a peer disagree about which of a removed member's changes are valid.",
     symptoms: ['Applied state does not match the database'],
-    dependsOn: ['left-cluster'],
     detect: ({ formerMembers, ownRole }) =>
       formerMembers?.all.flatMap(({ id, name, olderAgents, disputedBy }) => [
         ...olderAgents.map((peer) => ({
@@ -57,7 +56,6 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary:
       'A peer has been unreachable since before a full member was removed, so it may still trust that member.',
-    dependsOn: ['left-cluster'],
     detect: ({ formerMembers }) =>
       formerMembers?.all.flatMap(({ name, missedBy }) =>
         missedBy.map((peer) => ({
@@ -76,12 +74,11 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary:
       'This host accepted changes from a member that had already been removed, and has now undone them.',
-    dependsOn: ['left-cluster'],
     detect: ({ formerMembers, now }) =>
       formerMembers?.all
         .filter(({ ignored, ignoredAt }) => ignored > 0 && now - ignoredAt < NOTICE_MS)
         .map(({ id, name, ignored }) => ({
-          subject: name,
+          ...about('peer', { id, name }),
           text:
             `this host accepted ${ignored === 1 ? '1 event' : `${ignored} events`} from ${name} before it ` +
             `learned that ${name} was removed. These changes are now undone, even if they removed a peer or ` +
@@ -101,7 +98,6 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary:
       'A full member runs a version older than 1.9. Those versions still trust the key of a member that was removed.',
-    dependsOn: ['left-cluster'],
     detect: of(
       'formerMembers',
       ({ all, olderFullMembers: older }) =>

@@ -37,7 +37,6 @@ export const FIREWALL_OBSTRUCTS: Condition = {
   summary:
     "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables.",
   symptoms: ['Traffic is not being routed', 'Connection timeout'],
-  dependsOn: ['host-no-privilege'],
   detect: ({ kernel }) =>
     kernel?.obstacles.map((one) => ({
       subject: `${one.table} ${one.chain}`,
@@ -52,7 +51,6 @@ export const FORWARD_RULES_BYPASSED: Condition = {
   area: 'kernel',
   summary:
     "A rule in the host's forward chain has no effect on the TCP that Arctic carries, because the peer has '--forward-rules skip'.",
-  dependsOn: ['host-no-privilege'],
   detect: ({ bypassedRules, ownRole, kernel }) =>
     bypassedRules &&
     byChain(bypassedRules, ({ table, chain, listing }, names, routes, all) => ({
@@ -77,7 +75,6 @@ export const FLOWTABLE: Condition = {
   summary:
     "An nftables flowtable forwards established flows past Arctic's rules. A flow that began before its route existed stays unencrypted, even with 'reject'.",
   symptoms: ['Traffic goes past a service'],
-  dependsOn: ['host-no-privilege'],
   detect: ({ offloadingRules }) =>
     offloadingRules?.map(({ rule, listing }) => ({
       subject: rule,
@@ -96,7 +93,6 @@ export const TRANSLATION_MISSED: Condition = {
   summary:
     'The exit opens its own connections to the servers, so a destination NAT rule in prerouting does not apply to carried TCP.',
   symptoms: ['Traffic is not being routed'],
-  dependsOn: ['host-no-privilege'],
   detect: ({ missedTranslations }) =>
     missedTranslations &&
     byChain(missedTranslations, ({ table, chain, listing }, names, routes) => ({

@@ -55,7 +55,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     summary:
       "'arctic doctor' ran without the CAP_NET_ADMIN capability, so it could not check the kernel. The agent itself is not affected.",
     symptoms: ['MACVLAN interface not created'],
-    dependsOn: ['host-not-linux'],
     detect: of(
       'host',
       ({ netAdmin }) =>
@@ -125,7 +124,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'kernel',
     summary: 'The kernel is older than Linux 5.10.',
-    dependsOn: ['host-not-linux'],
     detect: of(
       'host',
       ({ platform, kernelRelease }) =>
@@ -142,7 +140,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: 'The kernel does not support nftables.',
     symptoms: ['Traffic is not being routed', 'Firewall rules missing'],
-    dependsOn: ['host-no-privilege'],
     detect: lacks(
       'nftables',
       'the kernel rejects nf_tables requests, so the agent cannot install its rules.',
@@ -155,7 +152,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: 'The kernel does not support TPROXY, which the agent uses to intercept TCP.',
     symptoms: ['Traffic is not being routed', 'TProxy engine not applying config'],
-    dependsOn: ['kernel-no-nftables', 'host-no-privilege'],
     detect: lacks(
       'tproxy',
       'the kernel cannot redirect TCP (no TPROXY), so the agent does not start.',
@@ -168,7 +164,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: "The kernel lacks the nftables expression `socket` or `fib`, which the agent's rules use.",
     symptoms: ['Traffic is not being routed', 'Firewall rules missing'],
-    dependsOn: ['kernel-no-nftables', 'host-no-privilege'],
     detect: ({ kernel }) =>
       kernel &&
       (
@@ -190,7 +185,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: 'The kernel cannot create MACVLAN interfaces.',
     symptoms: ['MACVLAN interface not created', 'MACVLAN interface missing'],
-    dependsOn: ['host-no-privilege'],
     detect: lacks(
       'macvlan',
       'the kernel cannot create MACVLAN interfaces, so a service cannot have its own interface.',
@@ -204,7 +198,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     summary:
       "The kernel cannot filter ARP packets. If a service has its own MACVLAN interface, the host's main interface also replies to ARP requests for the service's address.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: ['host-no-privilege', 'kernel-no-nftables', 'kernel-no-macvlan'],
     detect: lacks(
       'arpTables',
       'the kernel has no nf_tables support for ARP, so the parent interface also replies to ARP ' +
@@ -223,7 +216,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: 'The agent cannot create TUN devices, which carry all protocols other than TCP.',
     symptoms: ['IP tunnel not applying config'],
-    dependsOn: ['host-no-privilege'],
     detect: lacks(
       'tun',
       'the agent cannot open /dev/net/tun, so it can carry only TCP.',
@@ -237,7 +229,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: 'The kernel does not offer BBR congestion control.',
     symptoms: ['High latency'],
-    dependsOn: ['host-no-privilege'],
     detect: lacks(
       'bbr',
       'the kernel cannot load BBR, so the TCP transport is slower on links with packet loss.',
@@ -249,7 +240,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'kernel',
     summary: 'IPv6 is disabled on this host.',
-    dependsOn: ['host-no-privilege'],
     detect: lacks(
       'ipv6',
       'IPv6 is disabled in the kernel or on the loopback interface, so IPv6 routes have no effect on this host.',
@@ -265,7 +255,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: "The kernel cannot protect the agent's nftables tables from other programs.",
     symptoms: ['Firewall rules missing'],
-    dependsOn: ['host-no-privilege', 'kernel-no-nftables'],
     detect: lacks(
       'ownerFlag',
       "the kernel lacks the nftables owner flag (NFT_TABLE_F_OWNER). If another program flushes the ruleset, the agent's rules are missing until the agent restores them.",
@@ -278,7 +267,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'kernel',
     summary: "Rules in the mangle table of iptables-legacy may conflict with Arctic's packet marks.",
     symptoms: ['Traffic is not being routed'],
-    dependsOn: ['host-no-privilege'],
     detect: ({ kernel }) =>
       kernel?.xtables.filter(isMangle).map((table) => ({
         subject: table,
@@ -307,7 +295,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     summary:
       "The agent cannot find the host's main network interface (PARENT_INTERFACE), which it needs to create MACVLAN interfaces for services.",
     symptoms: ['MACVLAN interface not created', 'MACVLAN interface missing'],
-    dependsOn: ['host-no-privilege'],
     detect: of(
       'kernel',
       ({ parentInterface }) =>
@@ -329,7 +316,6 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     area: 'ports',
     summary: "This host's firewall prevents peers from reaching the agent's ports.",
     symptoms: ['Agent not responding', 'Peers cannot communicate', 'Connection timeout'],
-    dependsOn: ['host-no-privilege'],
     detect: ({ kernel, peers }) =>
       kernel?.closedInputs.map(({ table, chain, rule, ports, listing, command }) => ({
         // The peers get around these ports.

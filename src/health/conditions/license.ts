@@ -25,7 +25,6 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'trust roots',
     summary: 'This host has no trust root. A trust root is the public key that verifies a license.',
-    dependsOn: ['trust-root-refused'],
     detect: of(
       'trust',
       ({ roots, fault, directory }) =>
@@ -60,7 +59,6 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'license',
     summary: 'No license is installed.',
-    dependsOn: ['not-bootstrapped', 'agent-silent'],
     holdsBackReady: true,
     detect: of(
       'license',
@@ -112,7 +110,6 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'license',
     summary: 'Another member installed a newer license that this host does not accept.',
-    dependsOn: ['trust-roots-missing', 'trust-root-refused'],
     detect: of(
       'untrustedLicense',
       (license, { trust }) =>
@@ -143,7 +140,6 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     area: 'license',
     summary: 'The cluster has as many members as its license allows.',
     symptoms: ['Node limit exceeded'],
-    dependsOn: ['peer-set-aside'],
     detect: ofLicense(
       ({ nodes, maxNodes }) =>
         nodes >= maxNodes && {

@@ -45,7 +45,6 @@ export const MEASUREMENT_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'host',
     summary: 'The agent cannot store its traffic measurements.',
-    dependsOn: ['host-disk-low'],
     detect: of('measurementFault', (fault) => fault && explain(fault)),
   },
 ];

@@ -1,8 +1,22 @@
 /** Makes the detector of a condition from a test of one group of facts, or of one service. */
+import type { About } from '../../../events/about.ts';
 import type { Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 
 type Found = Instance | false | null | undefined;
+
+/** The subject of an instance that concerns a peer, a service or a site. */
+export const about = (kind: About['kind'], { id, name }: Pick<About, 'id' | 'name'>) => ({
+  subject: name,
+  about: { kind, id, name },
+});
+
+/** The same where the facts have only the name. */
+export function aboutNamed(kind: 'peer' | 'service', name: string, { peers = [], ownRole, services }: Facts) {
+  const own = ownRole?.name ? [{ id: ownRole.peerId, name: ownRole.name }] : [];
+  const found = (kind === 'peer' ? [...peers, ...own] : services)?.find((one) => one.name === name);
+  return found ? about(kind, found) : { subject: name };
+}
 
 /** For a condition that a host has at most once. It is not judged without the group. */
 export const of =
@@ -18,7 +32,7 @@ export const ofServices =
   ({ services }: Facts) =>
     services?.flatMap((service) => {
       const instance = select(service);
-      return instance ? [{ subject: service.name, ...instance }] : [];
+      return instance ? [{ ...about('service', service), ...instance }] : [];
     });
 
 /** For a fact that only the agent has. Without it the condition is not judged, and doctor shows the agent's own finding. */

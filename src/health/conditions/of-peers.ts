@@ -1,11 +1,13 @@
 /** Makes the detector of a condition from a test of one peer. */
+
 import type { Instance } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
+import { about } from './of-facts.ts';
 
 export const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | undefined) => (facts: Facts) =>
   facts.peers?.flatMap((peer) => {
     const instance = select(peer, facts);
-    return instance === undefined ? [] : [{ subject: peer.name, ...instance }];
+    return instance === undefined ? [] : [{ ...about('peer', peer), ...instance }];
   });
 
 /** For a loss of contact. That of an unrelated peer is only a note, so the agent does not record it. */

@@ -1,15 +1,16 @@
 /** Members whose agents are too old for a feature that the cluster uses. The fix is always an upgrade. */
+
 import { step } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { upgradeOn } from '../steps.ts';
+import { aboutNamed } from './of-facts.ts';
 
 const tooOld = (namesOf: (facts: Facts) => readonly string[] | undefined, effect: string) => ({
   area: 'peers' as const,
-  dependsOn: ['left-cluster'],
   detect: (facts: Facts) =>
     namesOf(facts)?.map((name) => ({
-      subject: name,
+      ...aboutNamed('peer', name, facts),
       text: `the agent on ${name} is too old to ${effect}.`,
       steps: [upgradeOn(name)],
     })),
@@ -53,10 +54,9 @@ export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary:
       "A service's entry or exit runs a version that does not support routes that name a site, or that filter by protocol, port or excluded network.",
-    dependsOn: ['left-cluster'],
-    detect: ({ ignoredRoutes }) =>
-      ignoredRoutes?.map(({ peer, routes }) => ({
-        subject: peer,
+    detect: (facts) =>
+      facts.ignoredRoutes?.map(({ peer, routes }) => ({
+        ...aboutNamed('peer', peer, facts),
         text:
           `the agent on ${peer} is too old for the routes ${routes}, and ignores them. If that peer is the ` +
           'entry, the traffic of these routes is sent unencrypted. If it is the exit, the traffic is ' +

@@ -11,7 +11,6 @@ export const OWN_ADDRESS_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'This host has a new address, but the cluster still records the old one.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['host-is-clone', 'left-cluster'],
     detect: of('ownAddress', ({ name, recorded, movedTo, isAdvertised }) => {
       if (movedTo === undefined) return undefined;
       const command = setAddress(name, movedTo);
@@ -33,7 +32,6 @@ export const OWN_ADDRESS_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'The limited members reach this host at another address than the recorded one.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['own-address-lost'],
     detect: of(
       'ownAddress',
       ({ name, recorded, reached }) =>

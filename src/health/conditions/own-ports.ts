@@ -1,7 +1,7 @@
 import { asRoot } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
 
-const COMMON = { severity: 'warning', area: 'kernel', dependsOn: ['host-no-privilege'] } as const;
+const COMMON = { severity: 'warning', area: 'kernel' } as const;
 
 export const OWN_PORT_CONDITIONS: readonly Condition[] = [
   {

@@ -74,7 +74,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A firewall or NAT blocks ports that carry traffic between this host and a peer.',
     symptoms: ['Traffic is not being routed', 'Peers cannot communicate', 'High latency'],
-    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-tunnel-over-tcp'],
     detect: ofContacts((peer) => {
       const { name, address, closedPorts } = peer;
       const closed = portsReason(closedPorts);
@@ -100,7 +99,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "A peer's API port does not respond to this host.",
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'peer-unreachable'],
     detect: ofContacts((peer, facts) => {
       const { name, address, scheme, tried } = peer;
       if (tried?.api === undefined || !tried.resolves) return undefined;
@@ -116,7 +114,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "A peer's TPROXY_PORT, which carries TCP traffic, is unreachable.",
     symptoms: ['Traffic is not being routed', 'High latency', 'TProxy engine not applying config'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-links-on-api-port'],
     detect: ofPeers((peer) => {
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
@@ -142,7 +139,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary:
       "This host cannot connect to a peer's TPROXY_PORT. Traffic is still carried, because the peer connects to this host instead.",
-    dependsOn: ['peer-name-unresolved', 'peer-links-on-api-port'],
     detect: ofPeers((peer) =>
       dialsIn(peer)
         ? {
@@ -162,7 +158,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "A peer's TUNNEL_PORT, which carries protocols other than TCP, is closed.",
     symptoms: ['Peers cannot communicate', 'IP tunnel not applying config'],
-    dependsOn: ['peer-name-unresolved', 'peer-unreachable', 'peer-api-closed', 'peer-tunnel-over-tcp'],
     detect: ofPeers((peer) => {
       const { name, tried } = peer;
       if (tried?.tunnel === undefined || !tried.resolves || dialsIn(peer)) return undefined;
@@ -182,13 +177,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer does not respond over KCP (UDP), so its services use TCP.',
     symptoms: ['High latency'],
-    dependsOn: [
-      'peer-name-unresolved',
-      'peer-unreachable',
-      'peer-api-closed',
-      'peer-links-on-api-port',
-      'peer-tunnel-over-tcp',
-    ],
     detect: ofPeersWith('kcpSilent', ({ name, kcpSilent }) =>
       kcpSilent == null
         ? undefined
@@ -208,7 +196,6 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "The link to a peer throttles UDP, so services with the transport 'auto' use TCP.",
     symptoms: ['High latency'],
-    dependsOn: ['peer-unreachable', 'peer-kcp-silent'],
     detect: ofPeersWith('throttle', ({ name, throttle }) =>
       throttle == null
         ? undefined

@@ -6,6 +6,7 @@ import type { Condition } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
 import { doctorOn, FREE_A_NODE, upgradeOn } from '../steps.ts';
 import { handshakeSteps, mayBeAlive, successorOf, tryPeer } from './handshake-advice.ts';
+import { aboutNamed } from './of-facts.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 const namesOf = (ids: readonly string[] | null | undefined, { peers = [] }: Facts): string =>
@@ -61,7 +62,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary:
       "There are two conflicting versions of this host's event history, usually because the machine was cloned or reverted to a snapshot.",
     symptoms: ['Nothing can be changed on this host'],
-    dependsOn: ['left-cluster'],
     detect({ membership }) {
       if (membership === undefined) return undefined;
       const { forkedAt, ownFork } = membership;
@@ -100,7 +100,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary:
       'This host was restored to an older state, so it no longer recognizes a member that joined the cluster later.',
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['left-cluster', 'own-history-forked'],
     detect({ membership }) {
       const fork = membership?.ownFork;
       if (fork === undefined || fork.refusesChanges) return membership && [];
@@ -132,7 +131,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary:
       'This host is temporarily read-only, because it is still joining, it is missing some of its own events, or its clock is wrong.',
     symptoms: ['Nothing can be changed on this host'],
-    dependsOn: ['left-cluster', 'own-history-forked', 'host-is-clone'],
     detect: ({ membership }) =>
       membership &&
       (membership.hold === undefined
@@ -158,9 +156,9 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'The cluster has more peers than its license allows, so the newest peer is inactive.',
     symptoms: ['Node limit exceeded'],
-    detect: ({ membership }) =>
-      membership?.setAside.map(({ name, local, reason }) => ({
-        subject: name,
+    detect: (facts) =>
+      facts.membership?.setAside.map(({ name, local, reason }) => ({
+        ...aboutNamed('peer', name, facts),
         text: `${local ? 'this host' : `peer ${name}`} is ${reason}.`,
         steps: FREE_A_NODE,
       })),
@@ -195,7 +193,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
       'License mismatch',
       'Invalid signature',
     ],
-    dependsOn: ['peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofContacts((peer, facts) => {
       const { id, name, address, state, reason, tried } = peer;
       if (state !== 'unreachable' || isExplained(peer, facts)) return undefined;
@@ -238,7 +235,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer has not completed a handshake with this host yet.',
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
-    dependsOn: ['host-is-clone', 'peer-name-unresolved', 'peer-routing-loop', 'left-cluster'],
     detect: ofContacts((peer, facts) => {
       const { name, address, state, reason } = peer;
       if (state !== 'pending') return undefined;
@@ -320,7 +316,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     summary:
       'Connections between this host and a peer work in only one direction, or only through other members.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
-    dependsOn: ['peer-name-unresolved', 'peer-routing-loop'],
     detect: ofContacts((peer) => {
       const { name, address, state, reason, forkedAt } = peer;
       if (state !== 'active' || reason === null || forkedAt !== undefined) return undefined;

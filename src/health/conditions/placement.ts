@@ -1,13 +1,14 @@
 import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, PlacedService } from '../facts.ts';
+import { about, aboutNamed } from './of-facts.ts';
 
 const ofServices =
   (select: (service: PlacedService, facts: NonNullable<Facts['placement']>) => Instance | undefined) =>
   ({ placement }: Facts) =>
     placement?.services.flatMap((service) => {
       const instance = select(service, placement);
-      return instance === undefined ? [] : [{ subject: service.name, ...instance }];
+      return instance === undefined ? [] : [{ ...about('service', service), ...instance }];
     });
 
 /** The way of the clients' packets to this host, and onwards. Only doctor has these facts. */
@@ -18,11 +19,11 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A routing loop blocks traffic to a peer: the router sends the packets back to this host.',
     symptoms: ['Peers cannot communicate', 'Connection timeout'],
-    detect: ({ placement }) =>
-      placement?.peers
+    detect: (facts) =>
+      facts.placement?.peers
         .filter(({ way }) => way.loops)
         .map(({ name, way }) => ({
-          subject: name,
+          ...aboutNamed('peer', name, facts),
           text: `a routing loop cuts off peer ${name}: the router ${way.gateway} returns packets for ${way.address} to this host.`,
           steps: [
             on(
@@ -144,7 +145,6 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
     summary:
       'No client has used a service since the agent started. Client traffic might not be routed through this host.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed'],
-    dependsOn: ['service-bridged', 'service-without-route', 'service-without-peer', 'service-failed'],
     detect: ofServices(({ name, hasClient }) =>
       hasClient === false
         ? {

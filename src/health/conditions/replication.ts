@@ -33,7 +33,6 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer cannot write its event log, usually because its disk is full.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: ['peer-unreachable'],
     detect: ofPeersWith('unwritable', ({ name, unwritable }) =>
       unwritable
         ? {
@@ -53,15 +52,6 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     summary:
       'A peer responds, but configuration changes are not replicating between that peer and this host.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: [
-      'peer-unreachable',
-      'peer-unwritable',
-      'peer-clock-skew',
-      'peer-changes-held',
-      'own-history-forked',
-      'peer-forked',
-      'removal-disputed',
-    ],
     detect: ofPeersWith('stalled', ({ name, stalled }) => {
       if (stalled == null) return undefined;
       const [behind, ahead] =
@@ -87,7 +77,6 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer is at least 1,000 events behind this host.',
     symptoms: ['Applied state does not match the database'],
-    dependsOn: ['peer-unreachable', 'peer-pending'],
     detect: ofPeers(({ name, lag }) =>
       lag < LAG_NOTICE
         ? undefined
@@ -118,7 +107,6 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     summary:
       "A peer made changes while its clock was ahead. Other hosts do not apply those changes until their own clocks reach the changes' timestamps.",
     symptoms: ['Peers cannot communicate'],
-    dependsOn: ['peer-clock-skew'],
     detect: ofPeers(({ id, name, changesHeldUntil }) =>
       changesHeldUntil === undefined
         ? undefined
@@ -139,7 +127,6 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'clock',
     summary: 'The clocks of this host and a peer differ by more than 5 s.',
-    dependsOn: ['peer-clock-skew'],
     detect: clockDiffers(
       SKEW_NOTICE_MS,
       'If the clocks differ by more than 60 s, configuration changes take effect late.',

@@ -1,6 +1,6 @@
 import { asFullMember, asOperator, asRoot, on } from '../../../events/remedy.ts';
 import type { Condition } from '../contract.ts';
-import { of } from './of-facts.ts';
+import { about, of } from './of-facts.ts';
 
 /** Of a limited member's events; a change of address takes two. */
 const FEW_LEFT = 500;
@@ -18,13 +18,12 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'peers',
     summary: 'A limited member tried to make changes that its role does not allow.',
-    dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.limited.flatMap(({ id, name, refused }) =>
         refused === null
           ? []
           : {
-              subject: name,
+              ...about('peer', { id, name }),
               text: `the limited member ${name} signed ${refused.count} ${refused.count === 1 ? 'event' : 'events'} that its role does not allow (the newest is ${refused.lastType}). Such events have no effect.`,
               steps: [
                 listEvents(id),
@@ -46,12 +45,11 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary:
       'A limited member may write only a fixed number of events to the log, and this member has almost reached that quota.',
-    dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.limited
         .filter(({ eventsLeft }) => eventsLeft < FEW_LEFT)
         .map(({ id, name, eventsLeft }) => ({
-          subject: name,
+          ...about('peer', { id, name }),
           text:
             `the limited member ${name} has only ${eventsLeft} events left in its quota. When the quota is ` +
             'used up, the member can no longer tell the cluster about changes to its address.',
@@ -67,10 +65,9 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary:
       'A limited member can spoof any source address, because one of its services uses --fully-transparent and has a route without a source network.',
-    dependsOn: ['left-cluster'],
     detect: ({ roles }) =>
       roles?.anySource.map(({ service, id, route, member }) => ({
-        subject: service,
+        ...about('service', { id, name: service }),
         text: `route ${route} of the transparent service ${service} has no source network, so the limited member ${member} can spoof any source address to the servers.`,
         steps: [
           asFullMember(
@@ -85,7 +82,6 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'peers',
     summary: 'The cluster has limited members and only one full member.',
-    dependsOn: ['left-cluster'],
     detect: of(
       'roles',
       ({ limited, full: [only, second] }, { ownRole }) =>
@@ -108,7 +104,6 @@ export const ROLE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'peers',
     summary: 'The only full member has no backup.',
-    dependsOn: ['left-cluster'],
     detect: ({ ownRole, hasBackup }) => {
       if (ownRole === undefined || hasBackup === undefined) return undefined;
       if (hasBackup || ownRole.isLimited || ownRole.otherFull.length > 0) return [];

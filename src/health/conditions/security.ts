@@ -44,7 +44,6 @@ export const SECURITY_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'installation',
     summary: 'The systemd unit runs the agent as root instead of a dedicated user.',
-    dependsOn: ['unit-missing', 'unit-of-other-program'],
     detect: of(
       'install',
       ({ asRoot: root }) =>

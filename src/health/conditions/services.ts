@@ -3,7 +3,7 @@ import { type Cause, causeText, lapseText } from '../../../events/time/period.ts
 import type { Condition, Instance } from '../contract.ts';
 import type { ServiceFacts } from '../facts.ts';
 import { changeService, doctorOn, RESTART, readLog, upgradeOn } from '../steps.ts';
-import { of, ofServices, ofServicesWith } from './of-facts.ts';
+import { about, of, ofServices, ofServicesWith } from './of-facts.ts';
 
 const STOPS: ReadonlySet<Cause> = new Set([
   'exit_down',
@@ -47,7 +47,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       'IP tunnel not applying config',
       'MACVLAN interface missing',
     ],
-    dependsOn: ['agent-silent', 'not-bootstrapped'],
     holdsBackReady: true,
     detect: ({ reconcilers }) =>
       reconcilers
@@ -69,7 +68,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       "Arctic's kernel rules differ from the configuration, and the agent is not correcting them right " +
       'now. Either another program keeps changing the rules, or OBSERVE_ONLY is set.',
     symptoms: ['Firewall rules missing', 'Applied state does not match the database'],
-    dependsOn: ['reconciler-failed', 'agent-silent'],
     detect: ({ reconcilers }) =>
       reconcilers?.flatMap(({ name, condition }) =>
         condition === null
@@ -96,7 +94,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary: 'The agent cannot apply one service.',
     symptoms: ['Traffic is not being routed', 'MACVLAN interface missing'],
-    dependsOn: ['reconciler-failed'],
     detect: ofServices(({ id, name, failed }) => {
       const [first] = failed;
       return first === undefined
@@ -117,7 +114,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary:
       'A service is stopped or cannot reach an exit, so its traffic is bypassed: sent directly and unencrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
-    dependsOn: ['left-cluster'],
     detect: ofStopped('direct', (service, why, isExitDown) => ({
       text: `service ${service.name} is bypassed, so new connections are sent directly and unencrypted: ${why}.${service.bypassed ? ` Packets so far: ${service.bypassed}.` : ''}`,
       steps: [
@@ -219,7 +215,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     symptoms: ['Traffic is not being routed'],
     detect: ({ hubFaults }) =>
       hubFaults?.map(({ id, name, fault }) => ({
-        subject: name,
+        ...about('service', { id, name }),
         text: `service ${name}: ${lapseText(fault)}.`,
         steps: [
           doctorOn(fault.hub?.name ?? 'the hub'),
@@ -266,7 +262,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     summary:
       "A service's tunnel gets no replies. TCP is still carried, but other protocols are bypassed or rejected.",
     symptoms: ['IP tunnel not applying config', 'Peers cannot communicate'],
-    dependsOn: ['reconciler-failed', 'peer-unreachable', 'peer-pending'],
     detect: ofServicesWith('tunnelPort', ({ name, verdict, tunnelPort: port }) => {
       const fault = verdict.faults.find(({ cause }) => cause === 'tunnel_blocked');
       return (
@@ -289,7 +284,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary: 'A service is stopped, because its entry or exit is no longer a member.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: ['left-cluster'],
     detect: ofServicesWith('gone', ({ id, name, gone: [peer] = [] }) =>
       peer === undefined
         ? undefined
@@ -388,7 +382,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       'Firewall rules missing',
       'Applied state does not match the database',
     ],
-    dependsOn: ['reconciler-failed', 'agent-silent'],
     detect: ({ drift }) =>
       drift
         ?.filter(({ items }) => items.length > 0)

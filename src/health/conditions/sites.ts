@@ -1,9 +1,13 @@
 import { asFullMember, step } from '../../../events/remedy.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { CountedPackets, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
+import type { CountedPackets, Facts, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
+import { about, aboutNamed } from './of-facts.ts';
 
-function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork): Instance {
+function undeclared(
+  { site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork,
+  facts: Facts,
+): Instance {
   const flag = needsWholeList ? `--networks ${[...site.networks, cidr].join(',')}` : `--add-networks ${cidr}`;
   const command = `arctic sites update ${shellWord(site.name)} ${flag}`;
   const steps = [
@@ -27,7 +31,7 @@ function undeclared({ site, cidr, isAssumed, refused, needsWholeList }: Undeclar
     };
   // `status` prints only the text of a condition.
   return {
-    subject: refused.service,
+    ...aboutNamed('service', refused.service, facts),
     text: `site ${site.name} lacks the network of its client ${refused.client}, so other sites refuse that client. To add ${cidr}, run on a full member: '${command}'.`,
     steps,
   };
@@ -127,7 +131,7 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     summary:
       "A network at a site is not among the site's networks. The severity is 'info' until its clients try to reach another site.",
     symptoms: ['Traffic is not being routed'],
-    detect: ({ siteFacts }) => siteFacts?.undeclared.map(undeclared),
+    detect: (facts) => facts.siteFacts?.undeclared.map((one) => undeclared(one, facts)),
   },
   {
     code: 'site-network-blocked',
@@ -180,11 +184,10 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     summary:
       'A site lacks a gateway, a service to or from the hub, or the shared address of its two gateways.',
     symptoms: ['Traffic is not being routed'],
-    dependsOn: ['left-cluster'],
     detect: ({ siteFacts }) =>
       siteFacts?.sites.flatMap((site) => {
         const found = incomplete(site);
-        return found ? { subject: `site ${site.name}`, ...found } : [];
+        return found ? { ...about('site', site), subject: `site ${site.name}`, ...found } : [];
       }),
   },
   {
@@ -229,7 +232,6 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     area: 'services',
     summary:
       "Two sites or peers have overlapping networks. The severity is 'warning' if two sites have the same network.",
-    dependsOn: ['left-cluster'],
     detect: ({ siteFacts }) =>
       siteFacts?.overlaps.map(({ outer: { owner, cidr }, inner }) => ({
         subject: `${inner.cidr} of ${inner.owner.name} and ${owner.name}`,

@@ -5,6 +5,7 @@ import { deviationText } from '../../../events/text/deviation-text.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { DeviationFacts, Facts } from '../facts.ts';
 import { changeService } from '../steps.ts';
+import { about } from './of-facts.ts';
 import { addHubRoute } from './route-gaps.ts';
 
 const ofOutcome = (
@@ -16,7 +17,7 @@ const ofOutcome = (
     facts.deviations
       ?.filter((one) => one.outcome === outcome)
       .map((deviation) => ({
-        subject: deviation.name,
+        ...about('service', { id: deviation.service_id, name: deviation.name }),
         text: deviationText(deviation.name, deviation),
         ...advise(deviation, facts),
         deviation,

@@ -102,9 +102,11 @@ const each =
     tell: (one: UplinkFacts, label: string, all: readonly UplinkFacts[]) => Instance,
   ) =>
   ({ uplinks }: Facts) =>
-    uplinks
-      ?.filter(holds)
-      .map((one) => ({ subject: uplinkSubject(one), ...tell(one, uplinkSubject(one), uplinks) }));
+    uplinks?.filter(holds).map((one) => ({
+      subject: uplinkSubject(one),
+      about: { kind: 'peer', id: one.peerId, name: one.peer, uplink: one.name } as const,
+      ...tell(one, uplinkSubject(one), uplinks),
+    }));
 
 const USAGE = 'See how much data the standby has used.';
 

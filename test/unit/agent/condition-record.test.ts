@@ -62,7 +62,7 @@ t.test(
     );
     t.match(
       pass(600, () => [warning('a')]),
-      { length: 1, 0: { type: 'condition.began', entity: 'peer_1', data: { since: second(65) } } },
+      { length: 2, 1: { type: 'condition.began', entity: 'peer_1', data: { since: second(65) } } },
     );
     t.same(finish(), [], 'the stop of the agent ends it');
     t.match(
@@ -129,19 +129,29 @@ t.test('a condition that flaps for a day is seven episodes', async (t) => {
     ...pass(86_400, (ms) => (ms % 60_000 > 30_000 ? [warning('a')] : [])),
     ...pass(600, () => []),
   ];
-  t.equal(events.length, 14);
+  t.equal(events.length, 1 + 14, 'its subject is identified once');
   t.match(events.at(-1), { type: 'condition.ended', data: { times: 1_440 - 6, until: second(86_400) } });
 });
 
-t.test('thousands of subjects of one condition are eleven events', async (t) => {
+t.test('thousands of subjects of one condition are eleven episodes', async (t) => {
   const { pass } = scene();
   const all = Array.from({ length: 2_000 }, (_, n) => warning(`service-${n}`));
   const events = pass(40, () => all);
-  t.equal(events.length, 11);
+  t.equal(events.length, 2 * 11);
   t.match(events.at(-1)?.data, { text: /^1990 more/ });
   t.same(
     pass(10, () => all.toReversed()),
     [],
+  );
+});
+
+t.test('a subject is identified again when its name belongs to another peer', async (t) => {
+  const { pass } = scene();
+  const of = (id: string) => () => [{ ...warning('a'), about: { kind: 'peer', id, name: 'a' } as const }];
+  const events = ['peer_2', 'peer_2', 'peer_3'].flatMap((id) => [...pass(60, of(id)), ...pass(60, () => [])]);
+  t.same(
+    events.flatMap(({ type, data }) => (type === 'condition.identified' ? data.about.id : [])),
+    ['peer_2', 'peer_3'],
   );
 });
 

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { problemOf } from '../../../events/problems.ts';
 import { agent, ILL, license, NOW, PEER, peer, UPLINK, WELL } from '../../../fixtures/conditions.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';
 import { evaluate, readiness } from '../../../src/health/evaluate.ts';
@@ -138,12 +139,8 @@ t.test('an indirect peer is reached through the member that passes requests on',
 t.test('the table is sound', async (t) => {
   const codes = CONDITIONS.map(({ code }) => code);
   t.equal(new Set(codes).size, codes.length, 'codes are unique');
-  for (const { code, dependsOn = [] } of CONDITIONS) {
-    t.match(code, /^[a-z0-9]+(-[a-z0-9]+)*$/);
-    for (const cause of dependsOn) t.ok(codes.includes(cause), `${code} depends on ${cause}`);
-  }
-  const causesOf = (code: string): readonly string[] =>
-    CONDITIONS.find((one) => one.code === code)?.dependsOn ?? [];
+  for (const code of codes) t.match(code, /^[a-z0-9]+(-[a-z0-9]+)*$/);
+  const causesOf = (code: string): readonly string[] => problemOf(code).hiddenBy ?? [];
   const reaches = (from: string, to: string, seen = new Set<string>()): boolean =>
     causesOf(from).some((next) => next === to || (!seen.has(next) && reaches(next, to, seen.add(next))));
   for (const code of codes) t.notOk(reaches(code, code), `${code} is no consequence of itself`);

@@ -3,6 +3,7 @@ import t from 'tap';
 import { renderReport, report } from '../../../cli/doctor/report.ts';
 import { createStyle } from '../../../cli/output/style.ts';
 import { ILL, PEER, WELL } from '../../../fixtures/conditions.ts';
+import { rosterOf } from '../../../projections/verdict/roster.ts';
 import { keptSourceFaults } from '../../../src/api/kept-sources.ts';
 import { routeGapsAt } from '../../../src/api/route-gaps.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
@@ -69,10 +70,16 @@ t.test('a dead head office is one problem at a branch', async (t) => {
       ...ILL[code].services[0],
       id: id('svc', at + 1),
       name,
-      ends: [exit],
+      source_peer_id: WELL.ownRole.peerId,
+      target_peer_id: exit,
     }));
     const ownRole = { ...WELL.ownRole, isLimited: true, otherFull: [PEER.name] };
-    const found = report({ ...WELL, ...ILL['peer-unreachable'], ownRole, services }, [], []);
+    const found = report(
+      { ...WELL, ...ILL['peer-unreachable'], ownRole, services },
+      [],
+      [],
+      rosterOf(services, [PEER]),
+    );
     return { ...found, text: renderReport(found, createStyle(false), 200) };
   };
   const { text, findings } = examine('service-cut-off');

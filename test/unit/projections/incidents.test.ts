@@ -1,8 +1,9 @@
 /** An incident names its first cause, and each consequence once. */
 import t from 'tap';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
+import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { incidentsOf } from '../../../projections/verdict/incidents.ts';
-import { indexRoster, rosterOf } from '../../../projections/verdict/roster.ts';
+import { rosterOf } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
 
 const time = (second: number) => new Date(second * 1_000).toISOString();
@@ -39,24 +40,20 @@ const condition = (code: string, subject: string, from: number, until: number) =
     until: time(until),
   }) as const;
 
-const roster = indexRoster(
-  rosterOf(
-    Object.entries({ web: 'hq', pos: 'hq', logs: 'dr' }).map(([id, target_peer_id]) => ({
-      id,
-      name: id,
-      source_peer_id: 'shop',
-      target_peer_id,
-    })),
-    ['shop', 'hq', 'dr'].map((id) => ({ id, name: id })),
-  ),
+const roster = rosterOf(
+  Object.entries({ web: 'hq', pos: 'hq', logs: 'dr' }).map(([id, target_peer_id]) => ({
+    id,
+    name: id,
+    source_peer_id: 'shop',
+    target_peer_id,
+  })),
+  ['shop', 'hq', 'dr'].map((id) => ({ id, name: id })),
 );
 const told = (account: Partial<Account>) =>
-  incidentsOf({ peer_id: 'shop', conditions: [], periods: [], ...account }, roster).map(
-    ({ text, from, until, consequences }) => [
-      `${Date.parse(from ?? '') / 1_000}-${Date.parse(until ?? '') / 1_000} ${text}`,
-      ...consequences.map((one) => one.text),
-    ],
-  );
+  incidentsOf(evidenceOf(roster, [['shop', account]])).map(({ text, from, until, consequences }) => [
+    `${Date.parse(from ?? '') / 1_000}-${Date.parse(until ?? '') / 1_000} ${text}`,
+    ...consequences.map((one) => one.text),
+  ]);
 
 const OUTAGE = [
   period('web', 'tunnel_blocked', 8, 10, { protocols: 'non_tcp' }),

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { isoTime } from '../../../events/time/hlc.ts';
+import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { merge } from '../../../projections/verdict/merge.ts';
 import { rosterOf } from '../../../projections/verdict/roster.ts';
 import { spanIndex } from '../../../projections/verdict/span-index.ts';
@@ -69,7 +70,10 @@ function dailyOutages(days: number) {
     { peer_id: 'paris', conditions: [], periods: [], hubs: { uses, periods: [] } },
     { peer_id: 'rome', conditions: daily(lost('hq')), periods: daily(down('rome-hq')) },
   ];
-  return { roster: rosterOf(services, peers), accounts, missing: [] };
+  return evidenceOf(
+    rosterOf(services, peers),
+    accounts.map((one) => [one.peer_id, one]),
+  );
 }
 
 /** Every comparison of two spans looks their times up in a map. */

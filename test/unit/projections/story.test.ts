@@ -5,6 +5,7 @@ import { PROBLEMS } from '../../../events/problems.ts';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
 import { CAUSES } from '../../../events/time/period.ts';
 import { collect } from '../../../projections/verdict/collect.ts';
+import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
 import type { Roster } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
@@ -51,8 +52,8 @@ const accountsOf = (given: Record<string, Partial<Account>>) =>
   Object.entries(given).map(([peer_id, one]) => ({ peer_id, conditions: [], periods: [], ...one }));
 
 function story(given: Record<string, Partial<Account>>, known = roster) {
-  const missing = members.filter((id) => !(id in given)).map((peer_id) => ({ peer_id, error: 'timeout' }));
-  return storyOf({ roster: known, accounts: accountsOf(given), missing });
+  const missing = members.filter((id) => !(id in given)).map((id) => [id, 'timeout'] as const);
+  return storyOf(evidenceOf(known, [...Object.entries(given), ...missing]));
 }
 
 /** The story of one second, from hosts that reply with `first`, and with `again` when they are asked for an earlier start. */
@@ -225,8 +226,8 @@ t.test('a host that reaches nobody does not call the others dead', async (t) => 
     'depot is down since 1; 2 services are affected',
     'dr is down since 500',
   ]);
-  const unreachable = [{ id: 'depot', reason: 'license mismatch', isAlive: true }];
-  t.match(headlines({ hq: { conditions: [lost('depot', 1)], unreachable }, shop: {} }), [
+  const peers = [{ id: 'depot', state: 'unreachable', reason: 'license mismatch', reason_code: 'other' }];
+  t.match(headlines({ hq: { conditions: [lost('depot', 1)], peers }, shop: {} }), [
     /^depot is unreachable from hq since 1: license mismatch/,
   ]);
 });
@@ -352,6 +353,18 @@ t.test('every problem in the table exists, and none explains one that precedes i
     effects.some((code) => (PROBLEMS[code].explains?.rank ?? Number.POSITIVE_INFINITY) <= rank) ||
     rows.some((one) => one.rank === rank && String(one.effects) !== String(effects));
   t.same(rows.filter(isWrong), []);
+});
+
+t.test('the ID of a subject counts, and its name only in the reply of an older agent', async (t) => {
+  const blamed = (about: object | null | undefined) =>
+    story({ hq: { conditions: [{ ...condition('peer-clock-skew', 'shop', 1), about }] } }).incidents[0]
+      .site_ids;
+  t.same(blamed({ kind: 'peer', id: 'depot', name: 'shop' }), ['hq', 'depot']);
+  t.same(blamed(undefined), ['hq', 'shop']);
+  const about = { kind: 'peer', id: 'dr', name: 'dr', uplink: 'lte' };
+  t.match(story({ hq: { conditions: [{ ...condition('uplink-down', 'any words', 1), about }] } }).incidents, [
+    { site_ids: ['dr'] },
+  ]);
 });
 
 t.test('a rename in the middle of an outage leaves one incident, under the present names', async (t) => {

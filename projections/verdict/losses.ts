@@ -1,0 +1,171 @@
+/** Finds the member at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
+import { groupBy } from '../../events/group-by.ts';
+import { isAgentEnd, problemOf } from '../../events/problems.ts';
+import type { Report } from './incidents.ts';
+import type { RosterIndex } from './roster.ts';
+import { spanIndex } from './span-index.ts';
+import {
+  DETECTION_SPREAD_MS,
+  distance,
+  endOf,
+  isNear,
+  MAX_ONSET_MS,
+  mayFollow,
+  PROMPT_MS,
+  type Span,
+  startOf,
+} from './spans.ts';
+import type { Evidence } from './story.ts';
+
+/** A host has lost its peers. */
+export interface Loss extends Span {
+  readonly report: Report;
+  readonly host: string;
+  readonly peers: readonly string[];
+  /** Gossip has lost the peer. Otherwise only the traffic has, which a closed port also causes. */
+  readonly isSilent: boolean;
+  /** Set if the span is the time in which the host did not hear the peer. Other losses are dated by their detectors. */
+  readonly beganBy: string | undefined;
+}
+
+export const beginTogether = (a: Span, b: Span): boolean =>
+  a.from === null || b.from === null || Math.abs(startOf(a) - startOf(b)) <= MAX_ONSET_MS;
+
+const endTogether = (a: Span, b: Span): boolean => isNear(endOf(a), endOf(b));
+
+/** Gossip and the traffic notice a fault at different times, so either start counts. */
+const coincide = (a: Loss, b: Loss): boolean =>
+  beginTogether(a, b) &&
+  (endTogether(a, b) ||
+    isNear(startOf(a), startOf(b)) ||
+    isNear(startOf(a.report.root), startOf(b.report.root)));
+
+export function lostPeers({ root }: Report, roster: RosterIndex): readonly string[] {
+  const { subject, problem } = root;
+  const { exits = [] } = roster.planOf(subject, root) ?? {};
+  const peers = {
+    peer: subject === null ? [] : [subject],
+    exits,
+    target: exits.slice(0, 1),
+    fallbacks: exits.slice(1),
+  };
+  return problem.loses ? peers[problem.loses] : [];
+}
+
+export const othersIn = (losses: readonly Loss[], member: string): ReadonlySet<string> =>
+  new Set(
+    losses.flatMap(({ host, peers }) => (host === member ? peers : peers.includes(member) ? host : [])),
+  );
+
+export type Witnesses = ReturnType<typeof witnessesOf>;
+
+/** The losses and downtimes that the members report, and the times about which each of them can speak. */
+export function witnessesOf({ accounts }: Evidence, roster: RosterIndex, reports: readonly Report[]) {
+  const lostStretches = new Map(
+    accounts.map(({ peer_id, downtimes = [], ends_at }) => [
+      peer_id,
+      [
+        ...downtimes.filter(({ cause }) => problemOf(cause).fault === 'lost_record'),
+        ...(ends_at ? [{ from: ends_at, until: null }] : []),
+      ],
+    ]),
+  );
+  /** The member has an account of the time at which this span begins. */
+  const answered = (member: string, { from }: Span): boolean =>
+    lostStretches.get(member)?.every((lost) => distance(lost, { from, until: from }) > 0) ?? false;
+  const unreachable = groupBy(
+    accounts.flatMap((one) => one.unreachable ?? []),
+    ({ id }) => id,
+  );
+  /** Nobody has a sign of life from the member. */
+  const isGone = (member: string, when: Span): boolean =>
+    !answered(member, when) && !unreachable.get(member)?.every(({ isAlive }) => isAlive);
+  const losses = reports.flatMap((report): Loss[] => {
+    const peers = lostPeers(report, roster);
+    const { host, root } = report;
+    const { beganBy } = root;
+    const { from } = beganBy ? root : report;
+    const isSilent = root.cause === 'peer-unreachable';
+    const { until } = isSilent ? root : report;
+    return peers.length === 0 ? [] : [{ report, host, peers, isSilent, beganBy, from, until }];
+  });
+
+  const downtimes = [
+    ...accounts.flatMap(({ peer_id: host, downtimes = [] }) =>
+      downtimes.map((one) => ({ ...one, host, own: [] })),
+    ),
+    ...reports.map((one) => ({ ...one.root, host: one.host, own: [one] })),
+  ]
+    .filter(({ cause }) => problemOf(cause).downtime)
+    .sort((a, b) => startOf(a) - startOf(b));
+  const [downtimeIndex, lossIndex] = [spanIndex(downtimes), spanIndex(losses)];
+  return { accounts, roster, answered, unreachable, isGone, losses, downtimes, downtimeIndex, lossIndex };
+}
+
+/** The peer came back when its agent did, so the loss says nothing about the host's own uplinks. */
+const isOfDownPeer = ({ downtimeIndex }: Witnesses, loss: Loss): boolean =>
+  downtimeIndex
+    .near(loss, DETECTION_SPREAD_MS)
+    .some(
+      (one) =>
+        isAgentEnd(one.cause) &&
+        loss.peers.includes(one.host) &&
+        mayFollow(one, loss) &&
+        endTogether(one, loss),
+    );
+
+/** A member that reached a partner in the middle of a loss was not isolated. */
+export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Loss[] {
+  const onset = { from: loss.from, until: loss.from ?? loss.until };
+  const middle = (startOf(loss.report.root) + endOf(loss)) / 2;
+  const holdsThen = (one: Loss) => startOf(one) <= middle && middle <= endOf(one);
+  // Gossip may notice a short outage only near its end.
+  const isNoticedLate = (one: Loss) =>
+    endTogether(one, loss) && (one.isSilent || one.until === null || isNear(startOf(one), startOf(loss)));
+  // Silences are dated exactly, so two that share no time are two outages.
+  const isApart = (one: Loss) => one.beganBy && loss.beganBy && distance(one, loss) > 0;
+  return lossIndex
+    .near(onset, MAX_ONSET_MS)
+    .filter((one) => !isApart(one))
+    .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
+}
+
+/** The member has lost every partner about which anything is known. Without services, all members are its partners. */
+export function isIsolated(
+  { roster, answered }: Witnesses,
+  member: string,
+  when: Span,
+  around: readonly Loss[],
+): boolean {
+  const [all, lost] = [roster.membersAt(when), othersIn(around, member)];
+  const partners = roster
+    .plansAt(when)
+    .flatMap(({ entry, exits }) => (entry === member ? exits : exits.includes(member) ? entry : []))
+    .filter((one) => all.includes(one));
+  return (partners.length > 0 ? partners : all.filter((one) => one !== member)).every(
+    (one) => lost.has(one) || !(answered(member, when) || answered(one, when)),
+  );
+}
+
+/** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */
+export function blame(witnesses: Witnesses, loss: Loss): readonly string[] {
+  const { answered, isGone } = witnesses;
+  const around = lossesAround(witnesses, loss);
+  const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(witnesses, one));
+  const scoreOf = (member: string): number =>
+    isGone(member, loss) || (answered(member, loss) && isIsolated(witnesses, member, loss, around))
+      ? othersIn(together, member).size + (isGone(member, loss) ? 0.5 : 0)
+      : 0;
+  // A peer that is alive and gave no account may be the isolated end just as well.
+  const isOpen = loss.peers.some((peer) => !answered(peer, loss) && !isGone(peer, loss));
+  const [first, second] = [...loss.peers, loss.host]
+    .map((member) => ({ member, score: scoreOf(member) }))
+    .sort((a, b) => b.score - a.score);
+  // The other partners may have missed a brief outage, so the loss of one peer does not show which end failed.
+  const isBrief = loss.beganBy !== undefined && endOf(loss) - startOf(loss) < PROMPT_MS;
+  const both = [loss.host, ...loss.peers.slice(0, 1)];
+  if (!first || !second || isOpen || (isBrief && first.score === 1)) return both;
+  return first.score > second.score || (first.score > 0 && isGone(first.member, loss))
+    ? [first.member]
+    : both;
+}
