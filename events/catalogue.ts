@@ -122,8 +122,10 @@ import {
   SiteCreated,
   SiteDeleted,
   SiteLayoutSet,
+  SiteLinkSet,
   SiteLocalNetworksSet,
   SiteNetworks,
+  SiteStandbyHubSet,
   SiteUpdated,
 } from './catalogue/site.ts';
 import type { Stream } from './stream.ts';
@@ -321,6 +323,8 @@ export const CATALOGUE = {
     SiteLayoutSet,
     'The hub of the sites was set, and whether branches reach each other.',
   ),
+  'site.standby_hub_set': row('config', 1, SiteStandbyHubSet, 'The standby hub of the sites was set.'),
+  'site.link_set': row('config', 1, SiteLinkSet, 'Two branches were linked directly, or unlinked.'),
   'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added. Older agents ignore it.'),
   'access.rule_deleted': row('config', 1, AccessRuleDeleted, 'An access rule was deleted.'),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),

@@ -55,6 +55,7 @@ export const FEATURES = {
   forwardRules: { since: '1.11.0', title: 'forward rules for carried TCP' },
   hubWithoutLan: { since: '1.11.0', title: 'a hub without networks' },
   tunneledTcp: { since: '1.11.0', title: 'TCP through the tunnel' },
+  siteLinks: { since: '1.11.0', title: 'a standby hub and direct links' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
   pairCheck: { since: '1.11.0', title: 'the readiness check for a pair of gateways' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;

@@ -35,11 +35,14 @@ export function siteText(
   return site === ALL_SITES ? 'all sites' : `site ${nameOf?.(site) ?? site}`;
 }
 
+/** Their entity is `sites`. */
+export const LAYOUT_TYPES = ['site.layout_set', 'site.standby_hub_set', 'site.link_set'];
+
 /** The types of events that can change the networks to which a route with a site leads. */
 export const SITE_TYPES = [
   'site.created',
   'site.deleted',
-  'site.layout_set',
+  ...LAYOUT_TYPES,
   'site.networks_blocked',
   'site.networks_released',
   'peer.site_set',

@@ -110,6 +110,10 @@ export interface SiteView extends SiteRecord {
 export interface SiteLayout {
   readonly hub_id: SiteId;
   readonly branches_reach: BranchReach;
+  /** A branch that passes on the traffic of the sites that cannot reach the hub. */
+  readonly standby_hub_id?: SiteId;
+  /** The pairs of branches with a direct link. Sorted, and absent if there is none. */
+  readonly links?: readonly (readonly SiteId[])[];
 }
 
 /** A private network that has left a site, and that nobody has released. */

@@ -23,6 +23,7 @@ import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { routeNotes } from '../text/local-networks.ts';
 import { narrowingNote } from '../text/narrowing-note.ts';
 import { hasSite, sideText } from '../text/route-sides.ts';
+import { noteShortcutByHand } from './site-links.ts';
 
 export const routeColumns: readonly Column<Route>[] = [
   { title: 'ID', value: (row) => show(row, 'id'), align: 'right' },
@@ -168,6 +169,7 @@ export const add: Run = async (context, input) => {
       `${routes.length > 1 ? 'Routes' : 'Route'} ${answer.route_ids.join(', ')} added to service ${input.requiredText('service')}.\n`,
   );
   for (const note of await routeNotes(client, service, answer.route_ids)) context.terminal.note(note);
+  if (input.text('dest-site')) await noteShortcutByHand(context, client, service);
   return EXIT.success;
 };
 

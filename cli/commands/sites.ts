@@ -1,5 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../events/site-settings.ts';
+import { linkedWith } from '../../projections/sites/layout.ts';
+import type { SiteLayout } from '../../projections/views.ts';
 import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
@@ -15,6 +17,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { siteDeletionNotes } from '../text/access-changes.ts';
+import { noteHiddenStandby } from './site-links.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
@@ -37,15 +40,21 @@ const gatewaysText = ({ gateways }: Site): string =>
     )
     .join(', ') || '-';
 
+function linkedNames({ layout, sites }: Sites, site: Site): readonly string[] {
+  const linked: readonly string[] = linkedWith(layout as SiteLayout | null, site.id);
+  return sites.flatMap(({ id, name }) => (linked.includes(id) ? name : []));
+}
+
 const stateText = ({ state }: Site): string => state.replace('_', ' ');
 
 const layoutText = ({ layout }: Sites): string =>
   layout === null
     ? 'The sites are not connected.'
     : printable(
-        layout.branches_reach === 'all'
+        (layout.branches_reach === 'all'
           ? `Branches reach each other through ${layout.hub}.`
-          : `Branches reach only ${layout.hub}.`,
+          : `Branches reach only ${layout.hub}.`) +
+          (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
 
 /** @param known the networks that were blocked before the command */
@@ -79,7 +88,11 @@ export const list: Run = async (context) => {
   await context.output.table(
     answer.sites,
     [
-      { title: 'NAME', value: ({ name, is_hub }) => (is_hub ? `${name} (hub)` : name) },
+      {
+        title: 'NAME',
+        value: ({ id, name, is_hub }) =>
+          is_hub ? `${name} (hub)` : id === answer.layout?.standby_hub_id ? `${name} (standby hub)` : name,
+      },
       {
         title: 'STATE',
         value: stateText,
@@ -87,6 +100,9 @@ export const list: Run = async (context) => {
       },
       { title: 'GATEWAYS', value: gatewaysText },
       { title: 'NETWORKS', value: ({ networks }) => networks.join(',') },
+      ...(answer.layout?.links
+        ? [{ title: 'LINKS', value: (site: Site) => linkedNames(answer, site).join(',') || '-' }]
+        : []),
       ...ADDED_SITE_SETTINGS.filter(({ field }) => answer.sites.some((site) => field in site)).map(
         ({ title, field }) => ({
           title: title.toUpperCase(),
@@ -206,9 +222,14 @@ export const release: Run = async (context, input) => {
   return EXIT.success;
 };
 
-async function setLayout(context: Context, input: Input, body: object, question?: string): Promise<number> {
+async function setLayout(
+  context: Context,
+  input: Input,
+  body: Readonly<Record<string, unknown>>,
+  question?: string,
+): Promise<number> {
   const client = await context.client();
-  await requireSites(client);
+  await requireSites(client, body['standby_hub'] === undefined ? 'sites' : 'siteLinks');
   const change = { method: 'POST', path: '/v1/sites/connect', body, ...(question && { question }) } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const answer = await client.post(change.path, change);
@@ -217,12 +238,15 @@ async function setLayout(context: Context, input: Input, body: object, question?
     answer,
     () => `${answer.layout ? `Connected sites: ${names}.\n` : ''}${layoutText(answer)}\n`,
   );
+  if (body['standby_hub']) await noteHiddenStandby(context, client, answer);
   return EXIT.success;
 }
 
 export const connect: Run = (context, input) => {
+  const standby = input.text('standby-hub');
   const body = {
     hub: input.text('hub'),
+    standby_hub: standby === 'none' || standby === '' ? null : standby,
     branches_reach: input.text('branches-reach'),
     adopt: input.flag('adopt'),
   };

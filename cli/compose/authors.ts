@@ -119,6 +119,8 @@ function undoneBy(
     return fields
       .map(({ field }) => {
         if (field === 'hub' || field === 'branches_reach') return update('sites', 'hub_id');
+        if (field === 'standby_hub') return update('sites', 'standby_hub_id');
+        if (field === 'links') return update('sites', 'linked');
         if (field === 'networks') return ofGateways('client_networks');
         return field === 'gateways' ? ofGateways('site_id') : update(before.id, field);
       })

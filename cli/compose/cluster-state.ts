@@ -4,7 +4,7 @@ import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../events/service-settings.ts';
 import { changedIn } from '../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
-import type { BlockedNetwork } from '../../projections/views.ts';
+import type { BlockedNetwork, SiteLayout } from '../../projections/views.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { RuleState } from './access/spec.ts';
@@ -130,11 +130,12 @@ export function readState(
       }),
     );
   const names = new Map(members.map(({ id, name }) => [id, name]));
+  const siteNames = new Map<string, string>(listed?.sites.map(({ id, name }) => [id, name]));
   const sites = listed?.sites.map(
     ({ id, name, shared_address, networks, ...site }): SiteState => ({
       id,
       name,
-      ...placeIn(listed.layout, id),
+      ...placeIn(listed.layout as SiteLayout | null, id, (other) => siteNames.get(other)),
       gateway_ids: site.gateway_ids,
       gateways: site.gateways.map((one) => one.name),
       shared_address,

@@ -162,13 +162,26 @@ export const fileData = (spec: ClusterSpec) => ({
   services: servicesData(spec),
 });
 
-const siteData = ({ name, hub, gateways, shared_address, networks, covers = [], ...added }: SiteSpec) => ({
+/** A link stands at the end whose name comes first. */
+const siteData = ({
+  name,
+  hub,
+  standby_hub,
+  links = [],
+  gateways,
+  shared_address,
+  networks,
+  covers = [],
+  ...added
+}: SiteSpec) => ({
   name: literal(name),
   ...(hub && { hub }),
+  ...(standby_hub && { standby_hub }),
   ...(!isDeepStrictEqual(gateways, [name]) && { gateways: gateways.map(literal) }),
   ...(shared_address !== null && { shared_address }),
   networks,
   ...changedIn(ADDED_SITE_SETTINGS, added),
+  ...(links.some((other) => other > name) && { links: links.filter((other) => other > name).map(literal) }),
   ...(covers.length > 0 && { covers: covers.map(literal) }),
 });
 
@@ -187,7 +200,7 @@ const isStated = (field: string, link: Link | undefined): boolean =>
   field === 'transport_type' ||
   (link !== undefined &&
     field in linkDefaults(link) &&
-    (field !== 'fallback_peers' || link.exits.length > 1));
+    (field !== 'fallback_peers' || link.exits.length + link.relays.length > 1));
 
 const peerData = (
   { name, address, api_access, ...peer }: PeerSpec,

@@ -45,6 +45,7 @@ const ADDED_TYPES = [
     'peer.site_set',
     'route.site_added',
   ].map((event) => ({ event, feature: 'sites' as const })),
+  ...['site.standby_hub_set', 'site.link_set'].map((event) => ({ event, feature: 'siteLinks' as const })),
   ...['access.rule_added', 'access.rule_deleted'].map((event) => ({
     event,
     feature: 'accessRules' as const,

@@ -34,6 +34,9 @@ export interface SiteSpec extends AddedSiteSettings {
   readonly hub: boolean;
   /** Null except for the hub. The file has it at the top. */
   readonly branches_reach: BranchReach | null;
+  readonly standby_hub?: boolean;
+  /** The branches with which it has a direct link. A file may name a link at either end. */
+  readonly links?: readonly string[];
   /** Names of peers. */
   readonly gateways: readonly string[];
   readonly shared_address: string | null;
@@ -46,6 +49,12 @@ export const SITE_KEYS = [
   ...SITE_SETTINGS,
   ...rowsOf({
     hub: { kind: 'boolean', default: false, help: 'Connect all other sites through this one.' },
+    standby_hub: {
+      kind: 'boolean',
+      default: false,
+      help: 'Pass on the traffic of the sites that cannot reach the hub.',
+    },
+    links: { kind: 'list', default: [], help: 'The branches with which this one has a direct link.' },
     covers: {
       kind: 'list',
       default: [],

@@ -161,7 +161,7 @@ export function stepsOf(plan: Plan, host: string): readonly Step[] {
     changes.filter((change) => change.kind === 'access'),
     sites.flatMap(({ before, after }) => (before && !after ? before.id : [])),
   );
-  steps.push(...rules.early, ...siteSteps(sites), ...afterSites, ...rules.late);
+  steps.push(...rules.early, ...siteSteps(plan.sites), ...afterSites, ...rules.late);
 
   // An address is free for its next holder only when the last one has given it back.
   const released = new Map<string, ServiceField[]>();

@@ -5,6 +5,8 @@ import { DRY_RUN, orDryRun } from './dry-run.ts';
 
 const SITE: Argument = { name: 'SITE', required: true, summary: 'Id or name of a site.', completes: 'site' };
 
+const OTHER_SITE: Argument = { ...SITE, name: 'OTHER', summary: 'Id or name of the other site.' };
+
 export const COVERS: Flag = {
   name: 'covers',
   type: 'list',
@@ -182,6 +184,13 @@ export const SITES: Group = {
           completes: 'site',
         },
         {
+          name: 'standby-hub',
+          type: 'text',
+          value: 'SITE',
+          summary: "A second hub, for the sites that cannot reach the head office; 'none' to remove it.",
+          completes: 'site',
+        },
+        {
           name: 'branches-reach',
           type: 'text',
           value: 'SITES',
@@ -197,6 +206,7 @@ export const SITES: Group = {
         DRY_RUN,
       ],
       examples: [
+        { line: 'arctic sites connect --standby-hub dr', says: 'survive the loss of the head office' },
         { line: 'arctic sites connect --branches-reach hub', says: 'keep the branches apart' },
         {
           line: 'arctic sites connect --adopt --dry-run',
@@ -205,6 +215,31 @@ export const SITES: Group = {
       ],
       json: orDryRun({ api: 'Sites' }),
       load: async () => (await commands()).connect,
+    },
+    {
+      name: 'sites link',
+      changes: true,
+      summary: 'Connect two branches directly.',
+      description:
+        'Traffic between the two branches skips the hub, and uses it again while the direct path fails. The access rules still apply. ' +
+        'One of the two must accept connections from the other.',
+      args: [SITE, OTHER_SITE],
+      flags: [DRY_RUN],
+      examples: [
+        { line: 'arctic sites link paris rome', says: 'they are closer to each other than to the hub' },
+      ],
+      json: orDryRun({ api: 'Sites' }),
+      load: async () => (await import('../commands/site-links.ts')).link,
+    },
+    {
+      name: 'sites unlink',
+      changes: true,
+      summary: 'End the direct link between two branches. Their traffic passes the hub again.',
+      args: [SITE, OTHER_SITE],
+      flags: [DRY_RUN],
+      examples: [{ line: 'arctic sites unlink paris rome', says: 'connections that use the link are reset' }],
+      json: orDryRun({ api: 'Sites' }),
+      load: async () => (await import('../commands/site-links.ts')).unlink,
     },
     {
       name: 'sites disconnect',

@@ -33,6 +33,14 @@ export const SiteDeleted = Type.Object({}, strict);
 /** The entity is `sites`. Without a hub, no services are created for sites. */
 export const SiteLayoutSet = Type.Object({ hub_id: OptionalSite, branches_reach: BranchReachField }, strict);
 
+/** The entity is `sites`. */
+export const SiteStandbyHubSet = Type.Object({ standby_hub_id: OptionalSite }, strict);
+
+export const SitePairField = Type.Array(SiteIdField, { minItems: 2, maxItems: 2, uniqueItems: true });
+
+/** The entity is `sites`. The last event that names two sites counts, in whatever order it has them. */
+export const SiteLinkSet = Type.Object({ site_ids: SitePairField, linked: Type.Boolean() }, strict);
+
 /** The entity is the peer, so concurrent changes never put a peer into two sites. */
 export const PeerSiteSet = Type.Object({ site_id: OptionalSite }, strict);
 

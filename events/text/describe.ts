@@ -208,6 +208,10 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     d.hub_id === null
       ? 'sites disconnected'
       : `sites connected through ${name(d.hub_id)}; branches reach ${d.branches_reach === 'all' ? 'each other' : 'only that site'}`,
+  'site.standby_hub_set': (d, _, name) =>
+    d.standby_hub_id === null ? 'standby hub removed' : `site ${name(d.standby_hub_id)} is the standby hub`,
+  'site.link_set': (d, _, name) =>
+    `sites ${d.site_ids.map((id) => name(id)).join(' and ')} ${d.linked ? 'linked directly' : 'unlinked'}`,
   'access.rule_added': (d, entity, name) =>
     `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`,
   'access.rule_deleted': (d, entity, name) => `access rule ${name(entity)} deleted: ${ruleText(d, name)}`,

@@ -29,6 +29,7 @@ export const GATE_LIST: readonly string[] = [
     'own-address.long',
     'plain-http.long',
     'rules.long',
+    'second-paths.long',
     'sites.long',
     'tunnel-line.long',
     'tunnel-threads.long',

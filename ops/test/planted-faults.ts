@@ -247,7 +247,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   {
     name: 'a-limited-member-becomes-a-gateway-of-the-hub',
     file: 'src/commands/sites/gateways.ts',
-    text: 'views.sites().layout?.hub_id === site.id',
+    text: 'isHub(views.sites().layout, site.id)',
     replacement: 'false',
     test: 'test/unit/commands/offices.test.ts',
   },

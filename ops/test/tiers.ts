@@ -58,6 +58,7 @@ const SLOW = [
   'simulation/clients',
   'simulation/clocks',
   'simulation/cluster/access',
+  'simulation/cluster/second-paths',
   'simulation/cluster/bundle',
   'simulation/cluster/bundle-series',
   'simulation/cluster/report',

@@ -87,12 +87,18 @@ export const KEEP_BRANCHES_APART = {
   ports: null,
 } as const satisfies PolicyInput['rules'][number];
 
+/** A service's entry, and its routes without the one that connects the sites. A direct link permits nothing. */
+export const operatorsRoutes = (
+  { source_peer_id, site_link }: Pick<ServiceView, 'source_peer_id' | 'site_link'>,
+  routes: readonly RouteView[],
+) => [source_peer_id, site_link ? routes.filter((one) => one.dest_site_id !== site_link) : routes] as const;
+
 export const accessPolicy = (views: Views): AccessPolicy =>
   policyOf({
     rules: views.accessRules(),
     sites: views.sites(),
     routes: () =>
-      views.services.list().map(({ id, source_peer_id }) => [source_peer_id, views.routes.ofService(id)]),
+      views.services.list().map((service) => operatorsRoutes(service, views.routes.ofService(service.id))),
   });
 
 /** The first packet of a connection. The addresses are in hex. */

@@ -290,6 +290,8 @@ export interface DesiredTproxyService extends DesiredTreatment {
   readonly peer_id: PeerId;
   /** Entry only: the service's other exits, in order. Absent if it has none. */
   readonly standby_peer_ids?: readonly PeerId[];
+  /** Entry only: the exits at hubs, which pass the traffic on to the same site. Absent if it has none. */
+  readonly relay_peer_ids?: readonly PeerId[];
   readonly transport_type: 'tcp' | 'kcp' | 'auto';
   readonly fully_transparent: boolean;
   /** Present with `keep_source`: the networks that the service may show to servers. An entry lists its own first. */

@@ -58,13 +58,22 @@ export function keptSourcesAt(views: Sites, exit: PeerId, feedersOf = feedersIn(
   const known = new Map(claimsOf(views, exit).map((claim) => [claim.cidr, claim]));
   /** The own networks of the earlier entries, and all networks that contain one of those. */
   const [taken, around] = [new Map<Bits, Claim>(), new Map<Bits, Claim>()];
-  const overlapOf = (bits: Bits) =>
-    around.get(bits) ?? taken.get(widerThan(bits).find((one) => taken.has(one)) ?? '');
+  /** A hub shows the addresses of its branches anyway, so its summary may contain a branch that also comes directly. */
+  const isHubOf = (hub: PeerId, branch: PeerId): boolean =>
+    [hub, branch].every((peer) => views.peers.get(peer)?.site_id !== undefined) &&
+    views.peers.get(hub)?.role === undefined &&
+    feedersOf(hub).includes(branch);
+  function overlapOf(entry: PeerId, bits: Bits): Claim | undefined {
+    const inner = around.get(bits);
+    if (inner && !isHubOf(entry, inner.owner)) return inner;
+    const outer = widerThan(bits).flatMap((one) => taken.get(one) ?? []);
+    return outer.find(({ owner }) => !isHubOf(owner, entry));
+  }
 
   for (const entry of feedersOf(exit)) {
     const granted = claimsBehind(views, entry, exit, feedersOf).filter((claim) => {
       const same = known.get(claim.cidr);
-      const overlap = claim.owner === entry ? overlapOf(bitsOf(claim.cidr)) : undefined;
+      const overlap = claim.owner === entry ? overlapOf(entry, bitsOf(claim.cidr)) : undefined;
       const rival = [same, overlap].find(
         (one) => one && siteOf(views, one.owner) !== siteOf(views, claim.owner),
       );

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { PeerId } from '../../events/brand.ts';
 import { choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
+import { linkBetween, relaysOf } from '../sites/links.ts';
 import { matchesOf } from '../sites/matches.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
@@ -37,7 +38,13 @@ export function tproxyServices(
   return {
     entries: relevant.entries.map((service) => {
       const [first = service.target_peer_id, ...others] = exitsOf(views, service);
-      return { ...common(service, first), ...(others.length === 0 ? {} : { standby_peer_ids: others }) };
+      const link = service.keep_source && others.length > 0 ? linkBetween(views, service) : undefined;
+      const relays = link ? relaysOf(views.sites(), link).filter((peer) => others.includes(peer)) : [];
+      return {
+        ...common(service, first),
+        ...(others.length > 0 && { standby_peer_ids: others }),
+        ...(relays.length > 0 && { relay_peer_ids: relays }),
+      };
     }),
     exits: relevant.exits.map((service) => ({
       ...common(service, service.source_peer_id),

@@ -2,6 +2,7 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { operatorsRoutes } from '../access/policy.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
 import { matchesAmong } from '../sites/matches.ts';
@@ -65,7 +66,7 @@ export function routingOf(state: RoutingState): Routing {
   const routes = () =>
     state.services
       .list()
-      .map(({ id, source_peer_id }) => [source_peer_id, state.routes.ofService(id) as RouteView[]] as const);
+      .map((service) => operatorsRoutes(service, state.routes.ofService(service.id) as RouteView[]));
   const accessOf = sites && rules && accessAt({ rules, sites, routes });
   const access = new Map([...entries].map((entry) => [entry, accessOf?.(entry)]));
   return held.map((service) => {

@@ -5,6 +5,7 @@ import { changedIn } from '../../events/setting.ts';
 import { ADDED_SITE_SETTINGS, type AddedSiteSettings, SETS_SITE } from '../../events/site-settings.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { freeName } from '../../events/text/free-name.ts';
+import { pairKey } from '../sites/layout.ts';
 import type { BlockedNetwork, SiteLayout, SiteRecord } from '../views.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
 import { compareStamps, earlier, type Stamp } from './stamp.ts';
@@ -23,7 +24,9 @@ interface Entry {
   deleted?: Stamp;
 }
 
-type Layout = Registers<EventData['site.layout_set']>;
+type Layout = Registers<EventData['site.layout_set'] & EventData['site.standby_hub_set']>;
+/** By `pairKey`: whether the two sites are linked. */
+type Links = Registers<Record<string, boolean>>;
 /** By network: the site that it has left, or null once it is released. */
 type Former = Registers<Record<string, string | null>>;
 
@@ -31,11 +34,17 @@ type Former = Registers<Record<string, string | null>>;
 export class Sites {
   #all = new Map<string, Entry>();
   #layout: Layout = emptyRegisters();
+  #links: Links = emptyRegisters();
   #former: Former = emptyRegisters();
 
   apply(event: AnyEvent, stamp: Stamp): void {
     if (event.type === 'site.layout_set')
       write(this.#layout, ['hub_id', 'branches_reach'], event.data, stamp);
+    if (event.type === 'site.standby_hub_set') write(this.#layout, ['standby_hub_id'], event.data, stamp);
+    if (event.type === 'site.link_set') {
+      const key = pairKey(event.data.site_ids);
+      write(this.#links, [key], { [key]: event.data.linked }, stamp);
+    }
     if (!event.entity.startsWith('site_')) return;
     const entry = this.#all.get(event.entity) ?? { registers: emptyRegisters() };
     this.#all.set(event.entity, entry);
@@ -76,8 +85,18 @@ export class Sites {
   }
 
   layout(): SiteLayout | undefined {
-    const { hub_id, branches_reach = 'hub' } = this.#layout.values;
-    return hub_id == null ? undefined : { hub_id: hub_id as SiteId, branches_reach };
+    const { hub_id, branches_reach = 'hub', standby_hub_id } = this.#layout.values;
+    const links = Object.entries(this.#links.values).flatMap(([key, isLinked]) =>
+      isLinked ? [key.split(' ') as SiteId[]] : [],
+    );
+    return hub_id == null
+      ? undefined
+      : {
+          hub_id: hub_id as SiteId,
+          branches_reach,
+          links,
+          ...(standby_hub_id && { standby_hub_id: standby_hub_id as SiteId }),
+        };
   }
 
   blocked(): readonly BlockedNetwork[] {
@@ -87,13 +106,14 @@ export class Sites {
   }
 
   dump(): unknown {
-    return [[...this.#all], this.#layout, this.#former];
+    return [[...this.#all], this.#layout, this.#former, this.#links];
   }
 
   load(from: unknown): void {
-    const [all, layout, former] = from as [[string, Entry][], Layout, Former];
+    const [all, layout, former, links] = from as [[string, Entry][], Layout, Former, Links];
     this.#all = new Map(all);
     this.#layout = layout;
     this.#former = former;
+    this.#links = links;
   }
 }

@@ -2,6 +2,7 @@ import type { ChangeReader } from '../../events/audit/format.ts';
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import type { Forks } from '../../events/log/contract.ts';
+import { LAYOUT_TYPES } from '../../events/sites.ts';
 import { upcast } from '../../events/upcast.ts';
 import { FOLD_VERSION, Fold } from '../fold.ts';
 import { namesIn } from '../names.ts';
@@ -103,6 +104,8 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'site.networks_blocked',
       'site.networks_released',
       'peer.forward_rules_set',
+      'site.standby_hub_set',
+      'site.link_set',
     ],
   ],
 ];
@@ -177,7 +180,7 @@ function viewOf(fold: Fold, { type, entity }: Pick<WrittenEvent, 'type' | 'entit
   let row: object | undefined;
   if (type.startsWith('license.')) row = fold.license();
   else if (type.startsWith('cluster.')) row = fold.cluster();
-  else if (type === 'site.layout_set') row = fold.sites().layout;
+  else if (LAYOUT_TYPES.includes(type)) row = fold.sites().layout;
   else if (entity.startsWith('site_')) row = fold.sites().get(entity);
   else if (entity.startsWith('rule_')) row = fold.access.get(entity);
   else if (entity.startsWith('rte_')) row = fold.routes.get(entity as RouteKey);

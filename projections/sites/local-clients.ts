@@ -3,6 +3,7 @@ import type { ServiceId } from '../../events/brand.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import { hostCidr } from '../desired/local-networks.ts';
 import type { Views } from '../views.ts';
+import { isHub } from './layout.ts';
 
 export function isLocalClient(views: Views, serviceId: string, address: string): boolean {
   const service = views.services.get(serviceId as ServiceId);
@@ -12,6 +13,6 @@ export function isLocalClient(views: Views, serviceId: string, address: string):
     networks.some((cidr) => isWithin(hostCidr(address), cidr));
   if (!has(site?.local_networks)) return false;
   // The hub's services also carry the clients of the branches.
-  const carried = site?.id === views.sites().layout?.hub_id ? views.sites().all : [site];
+  const carried = isHub(views.sites().layout, site?.id) ? views.sites().all : [site];
   return !carried.some((one) => has(one?.networks));
 }

@@ -4,6 +4,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { changedIn } from '../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { BlockedNetwork, PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
+import { layoutAmong } from './layout.ts';
 
 type Gateway = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks'>;
 
@@ -42,7 +43,7 @@ export function sitesView(
   return {
     all,
     blocked: blocked.filter(({ cidr }) => !served.has(cidr)).sort((a, b) => (a.cidr < b.cidr ? -1 : 1)),
-    layout: byId.has(layout?.hub_id) ? layout : undefined,
+    layout: layoutAmong(layout, (id) => byId.has(id)),
     get: (id) => byId.get(id),
     nameOf: (id) => byId.get(id)?.name ?? past?.nameOf(id),
     hasHad: (peer) => past?.hasHad(peer) ?? false,

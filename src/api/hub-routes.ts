@@ -1,4 +1,5 @@
-/** The routes of the hub, against which the networks of a new branch are checked. */
+/** The routes of the hub, or of its standby while the hub is down, against which the networks of a new branch are checked. */
+import type { PeerId } from '../../events/brand.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import type { InvitationView } from '../../projections/views.ts';
@@ -19,8 +20,13 @@ export async function hubRoutesFor(
   const asked = gateways.includes(identity.peerId)
     ? [identity.peerId]
     : gateways.filter((id) => supports(views.peers.get(id)?.agent_version, 'hubRoutes'));
-  const answers = await Promise.all(asked.map((id) => peerSide.routedNetworksOf(id)));
-  if (answers.length > 0 && answers.every((one) => one === undefined))
+  const routesOf = (peers: readonly PeerId[]) =>
+    Promise.all(peers.map((id) => peerSide.routedNetworksOf(id)));
+  const isSilent = (all: readonly unknown[]) => all.length > 0 && all.every((one) => one === undefined);
+  const standby = views.sites().get(views.sites().layout?.standby_hub_id)?.gateways;
+  const ofHub = await routesOf(asked);
+  const answers = isSilent(ofHub) && standby?.length ? await routesOf(standby) : ofHub;
+  if (isSilent(answers))
     throw new ArcticError(
       'UNAVAILABLE',
       `cannot check the networks of a new site, because the hub ${hub?.name} does not respond. Nothing was changed. Try again when it is reachable.`,

@@ -7,7 +7,8 @@ import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
-import { missingLinks } from '../../projections/sites/links.ts';
+import { isHub } from '../../projections/sites/layout.ts';
+import { branchOf, missingLinks } from '../../projections/sites/links.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
@@ -76,7 +77,7 @@ function undeclaredNetworks(
     const isOnUplink = host.networks.some((one) => one.cidr === network.cidr && isOuter(one));
     if (network.isAssumed ? !isPrivate(address) : isOnUplink) return [];
     // The hub's services also carry the clients of the branches, whose open connections outlast the removal of their network.
-    if (isFailure && network.isAssumed && site.id === views.sites().layout?.hub_id) return [];
+    if (isFailure && network.isAssumed && isHub(views.sites().layout, site.id)) return [];
     return { site, ...network, refused: { service: service.name, client } };
   });
   const idle = own ? lans.map(({ cidr }) => ({ site: own, cidr, isAssumed: false })) : [];
@@ -103,17 +104,13 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const concerns = ({ gateways }: { readonly gateways: readonly PeerId[] }) =>
     isFull || gateways.includes(host.id);
   const missing = missingLinks(views);
-  const isBranchOf =
-    (id: string) =>
-    ({ from, to }: (typeof missing)[number]) =>
-      id !== layout?.hub_id && (from === id || to === id);
   return {
     sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
       id,
       name,
       gateways: gateways.length,
       hasSharedAddress: shared_address !== null,
-      lacksService: missing.some(isBranchOf(id)),
+      lacksService: missing.some((link) => branchOf(link) === id),
     })),
     undeclared:
       all.length === 0

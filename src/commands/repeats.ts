@@ -134,7 +134,7 @@ function repeat(
     case 'site.layout_set': {
       const { layout } = views.sites();
       return layout?.branches_reach === 'all'
-        ? [{ type: event.type, entity, data: { ...layout, branches_reach: 'hub' } }]
+        ? [{ type: event.type, entity, data: { hub_id: layout.hub_id, branches_reach: 'hub' } }]
         : [];
     }
     case 'service.updated':

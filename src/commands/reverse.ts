@@ -54,26 +54,34 @@ export function* decideReverseService(
   const exit = views.peers.get(service.target_peer_id);
   const own =
     exit && service.source_peer_id === context.localPeer ? clientNetworks(context.networks ?? [], exit) : [];
-  const wanted = yield* mirroredRoutes(
-    views,
-    service,
-    given,
-    views.peers.get(service.source_peer_id)?.client_networks ?? own,
-  );
+  const entry = views.peers.get(service.source_peer_id);
+  const toSite = given ? undefined : mirroredBySite(views, service);
+  const wanted = toSite ? [] : yield* mirroredRoutes(views, service, given, entry?.client_networks ?? own);
   let catchAlls = service.keep_source && service.on_failure === 'reject' ? fromAnySource(wanted) : [];
 
   const name = command.name ?? reverseName(views, service);
   let reverse: ServiceView | undefined;
   let lacking = wanted;
+  const lacksSite = ({ id }: ServiceView) =>
+    toSite?.filter(
+      ({ dest_site, protocol }) =>
+        !views.routes
+          .withPrefixes(id, null, null)
+          .some((one) => one.dest_site_id === dest_site && (!isNarrowed(one) || one.protocol === protocol)),
+    ) ?? [];
   for (const other of views.services.list().filter((one) => isOpposite(one, service))) {
     const rest = yield* uncovered(views, other.id, wanted);
     catchAlls = yield* uncovered(views, other.id, catchAlls);
-    const isBetter = command.name === undefined && rest.length < lacking.length;
+    const isBetter =
+      command.name === undefined &&
+      (toSite
+        ? !isSiteService(views, other) && lacksSite(other).length < toSite.length
+        : rest.length < lacking.length);
     if (isBetter || (other.name === name && rest.length <= lacking.length))
       [reverse, lacking] = [other, rest];
   }
   if (reverse !== undefined) {
-    const routes = [...lacking, ...(reverse.keep_source ? catchAlls : [])];
+    const routes = [...lacksSite(reverse), ...lacking, ...(reverse.keep_source ? catchAlls : [])];
     const added = routes.length > 0 && (yield* decideAddRoutes(views, reverse.id, routes, context));
     const granted = reverse.keep_source ? serversAsClients(views, service, lacking, context) : [];
     return { events: [...(added ? added.events : []), ...granted], result: reverse.id };
@@ -99,7 +107,12 @@ export function* decideReverseService(
     context,
   );
   yield* staged.staging(created.events);
-  const added = yield* decideAddRoutes(staged.views, created.result, [...wanted, ...catchAlls], context);
+  const added = yield* decideAddRoutes(
+    staged.views,
+    created.result,
+    [...(toSite ?? []), ...wanted, ...catchAlls],
+    context,
+  );
   return { events: [...created.events, ...added.events, ...granted], result: created.result };
 }
 
@@ -161,16 +174,38 @@ function reverseName({ peers }: Views, { name, source_peer_id, target_peer_id }:
     : name.slice(0, NAME_LENGTH - suffix.length) + suffix;
 }
 
+/** If all routes lead from a site to the exit's site, their reverse names the entry's site, and so follows its networks. */
+function mirroredBySite(views: Views, service: ServiceView): readonly RouteSettings[] | undefined {
+  const [from, to] = [service.source_peer_id, service.target_peer_id].map(
+    (id) => views.peers.get(id)?.site_id,
+  );
+  const routes = views.routes.ofService(service.id);
+  const isWhole = (route: RouteView): boolean =>
+    route.dest_site_id === to &&
+    route.source_cidr === null &&
+    (route.source_site_id ?? from) === from &&
+    !route.except_cidrs?.length;
+  if (!service.keep_source || !from || !to || routes.length === 0 || !routes.every(isWhole)) return undefined;
+  const mirrored = routes.flatMap((route) =>
+    protocolsOf(route).map(
+      (protocol) => [protocol, { priority: route.priority, dest_site: from, protocol }] as const,
+    ),
+  );
+  return [...new Map(mirrored).values()];
+}
+
+const protocolsOf = ({ protocol, ports }: RouteView) =>
+  protocol ? [protocol] : ports ? (['tcp', 'udp'] as const) : [null];
+
 /** Ports are those of the servers, and say nothing of the traffic that a server begins. Exceptions become gaps in the source. */
 function mirror(route: RouteView, clients: readonly string[]): readonly Mirrored[] {
-  const protocols = route.protocol ? [route.protocol] : route.ports ? (['tcp', 'udp'] as const) : [null];
   const senders = clients.flatMap((client) => {
     const source = route.source_cidr ?? (route.dest_cidr?.includes(':') ? '::/0' : '0.0.0.0/0');
     return isWithin(client, source) ? [client] : isWithin(source, client) ? [source] : [];
   });
   return withoutNetworks(destinationOf(route), route.except_cidrs ?? []).flatMap((far) =>
     senders.flatMap((dest_cidr) =>
-      protocols.map((protocol) => ({
+      protocolsOf(route).map((protocol) => ({
         priority: route.priority,
         source_cidr: prefixLength(far) === 0 ? null : far,
         dest_cidr,

@@ -6,6 +6,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { LIMITED_EVENTS, type Role } from '../../events/roles/standing.ts';
 import { hasLocks } from '../../projections/locks.ts';
 import { fullMembers, unreviewedRefusals } from '../../projections/roles.ts';
+import { isHub } from '../../projections/sites/layout.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
@@ -83,10 +84,10 @@ export function roleEvents(
         ? `cannot make ${peer.name} a limited member: an agent cannot give itself that role. Run the command on another full member.`
         : `cannot make ${peer.name} a limited member: it is the last full member. Give another member the full role first.`,
     );
-  if (peer.site_id !== undefined && peer.site_id === views.sites().layout?.hub_id)
+  if (isHub(views.sites().layout, peer.site_id))
     throw invalid(
       '/role',
-      `cannot make ${peer.name} a limited member: it is a gateway of the hub, which passes on the addresses of all sites. First choose another hub with 'arctic sites connect --hub SITE'.`,
+      `cannot make ${peer.name} a limited member: it is a gateway of the hub, which passes on the addresses of all sites. First choose another hub with 'arctic sites connect --${peer.site_id === views.sites().layout?.hub_id ? '' : 'standby-'}hub SITE'.`,
     );
   requireRolesPossible(views, context);
   refuseLockOut(views, peer, context);

@@ -9,6 +9,7 @@ import { fieldsWrittenBy, routeWithoutAdded } from '../../events/service-setting
 import { SETS_SITE } from '../../events/site-settings.ts';
 import { type RouteSites, sitesOfRoute } from '../../events/sites.ts';
 import { isPause, type Work } from '../../events/slices.ts';
+import { pairKey } from '../../projections/sites/layout.ts';
 import { sitesView } from '../../projections/sites/view.ts';
 import type {
   AccessRuleView,
@@ -181,13 +182,18 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   }
 
   function stageSite({ type, entity, data }: AnyNewEvent): void {
-    const { all } = sites();
+    const { all, layout: present } = sites();
     if (type === 'site.created') records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
     else if (SETS_SITE.includes(type))
       records = all.map((one) => (one.id === entity ? { ...one, ...(data as Partial<SiteRecord>) } : one));
     else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
-    else if (type === 'site.layout_set') layout = data.hub_id === null ? null : (data as SiteLayout);
-    else if (type === 'site.networks_blocked' || type === 'site.networks_released')
+    else if (type === 'site.layout_set' && data.hub_id === null) layout = null;
+    else if (type === 'site.layout_set' || (type === 'site.standby_hub_set' && present))
+      layout = { ...present, ...data } as SiteLayout;
+    else if (type === 'site.link_set' && present) {
+      const others = (present.links ?? []).filter((pair) => pairKey(pair) !== pairKey(data.site_ids));
+      layout = { ...present, links: data.linked ? [...others, data.site_ids as SiteId[]] : others };
+    } else if (type === 'site.networks_blocked' || type === 'site.networks_released')
       blocked = (blocked ?? base.sites().blocked)
         .filter(({ cidr }) => !data.networks.includes(cidr))
         .concat(

@@ -49,10 +49,15 @@ function choosePath(exits: Exits, tests: readonly ((exit: PeerId) => Fault | und
   return { exit: exits[0], skipped: [], fault: { since, reason: reasonOf(skipped) } };
 }
 
+/**
+ * @param doubtOf only for a service whose fallback exits lead to the same servers with the same addresses. A switch costs it nothing, so it
+ * leaves an exit at the first doubt, if another one is beyond doubt.
+ */
 export function choosePaths(
   exits: Exits,
   before: ServicePaths | undefined,
   outageOf: (plane: Plane, exit: PeerId) => Outage | undefined,
+  doubtOf?: (plane: Plane, exit: PeerId) => Fault | undefined,
 ): ServicePaths {
   const isDown = (plane: Plane) => (exit: PeerId) => {
     const outage = outageOf(plane, exit);
@@ -66,12 +71,13 @@ export function choosePaths(
       ? { ...path, isStandbyOnly: true }
       : path;
   };
+  const choose = (plane: Plane, strict: (exit: PeerId) => Fault | undefined): Path => {
+    const certain = doubtOf ? [(exit: PeerId) => strict(exit) ?? doubtOf(plane, exit)] : [];
+    return marked(plane, choosePath(exits, [...certain, strict, isDown(plane)]));
+  };
   return {
-    tcp: marked('tcp', choosePath(exits, [isHeld('tcp'), isDown('tcp')])),
+    tcp: choose('tcp', isHeld('tcp')),
     // The tunnel prefers an exit whose TCP works too, because TCP detects a dead exit sooner.
-    tunnel: marked(
-      'tunnel',
-      choosePath(exits, [(exit) => isHeld('tcp')(exit) ?? isHeld('tunnel')(exit), isDown('tunnel')]),
-    ),
+    tunnel: choose('tunnel', (exit) => isHeld('tcp')(exit) ?? isHeld('tunnel')(exit)),
   };
 }

@@ -5,20 +5,22 @@ import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { type Recurring, recurring } from '../../events/recurring.ts';
 import { isoTime } from '../../events/time/hlc.ts';
+import type { DesiredTproxyService } from '../../projections/desired/contract.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
 import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';
+import { type Doubts, doubtsAbout, nextDoubts, type Sight } from './doubts.ts';
 import { observed } from './observed.ts';
 import { bestPathKind, STANDBY_ONLY_REASON, type UplinkPath } from './standby-only.ts';
 
 export interface FailoverDeps {
   readonly clock: Clock;
-  readonly projections: Pick<Projections, 'desired'>;
+  readonly projections: Pick<Projections, 'desired' | 'bus'>;
   readonly outages: Outages;
-  readonly tunnel: Pick<TunnelEngine, 'review' | 'stats'>;
+  readonly tunnel: Pick<TunnelEngine, 'review' | 'stats' | 'onDoubt'>;
   readonly answersProbes: (exit: PeerId) => boolean;
   readonly pathsTo: (exit: PeerId) => readonly UplinkPath[];
   /** The kernel does not have the newest choice for this plane yet. */
@@ -30,6 +32,8 @@ export interface FailoverDeps {
 const REVIEW_EVERY_MS = 1_000;
 /** Between two looks at the rules, while a return waits for them. */
 const RULES_EVERY_MS = 50;
+/** From a doubt to the review that acts on it. A hub's dead line raises one for every branch. */
+const HASTE_MS = 100;
 const PLANES = ['tcp', 'tunnel'] as const;
 /** While TCP is down, one missing keepalive of the tunnel suffices. */
 const SILENT_WITH_TCP_MS = 30_000;
@@ -91,6 +95,7 @@ function* switches(
   }
 }
 
+const hasRelays = ({ relay_peer_ids }: DesiredTproxyService): boolean => relay_peer_ids !== undefined;
 const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skipped.length > 0;
 const detoursAmong = (all: Detours): Detours =>
   new Map([...all].filter(([, { tcp, tunnel }]) => isDetour(tcp) || isDetour(tunnel)));
@@ -109,6 +114,9 @@ export function createFailover(
   let recorded = new Map<ServiceId, Recorded>();
   let refusing: ReadonlySet<ServiceId> = new Set();
   let bypassed: ReadonlySet<PeerId> = new Set();
+  let doubts: Doubts = new Map();
+  let cancelHaste: (() => void) | undefined;
+  let isRunning = false;
 
   function review(): void {
     const { entries } = projections.desired('tproxy');
@@ -126,9 +134,17 @@ export function createFailover(
     standbys = new Map();
     const next = new Map<ServiceId, ServicePaths>();
     const firsts = new Map<ServiceId, PeerId>();
+    const relayed = new Set(entries.filter(hasRelays).flatMap(exitsOfEntry));
+    const phases = new Map(relayed.size > 0 ? tunnels.peers.map(({ peerId, phase }) => [peerId, phase]) : []);
+    const sight: Sight = {
+      since,
+      tunnelPhase: (exit) => phases.get(exit),
+      isUntriedByTcp: outages.isUntried,
+    };
+    doubts = nextDoubts(relayed, doubts, sight);
     for (const entry of entries) {
-      const { service_id } = entry;
-      const tcp = tcpReasons.get(service_id);
+      const { service_id, relay_peer_ids: relays } = entry;
+      const tcp = tcpReasons.get(service_id) ?? (relays && ({} as Record<string, undefined>));
       // The engine does not run the service yet, or the license is suspended.
       if (tcp === undefined) continue;
       const exits = exitsOfEntry(entry);
@@ -149,7 +165,14 @@ export function createFailover(
           if (outage !== undefined) known.set(keyOf(plane, exit), outage);
         }
       const used = detours.current().get(service_id);
-      const chosen = choosePaths(exits, used, (plane, exit) => known.get(keyOf(plane, exit)));
+      const outageOf = (plane: Plane, exit: PeerId) => known.get(keyOf(plane, exit));
+      const isDown = (plane: Plane, exit: PeerId) => outageOf(plane, exit)?.wellFor === 0;
+      const chosen = choosePaths(
+        exits,
+        used,
+        outageOf,
+        relays && doubtsAbout(exits, relays, used, doubts, sight, isDown),
+      );
       // The hold-down prolongs a bypass, and never begins one. A service with `reject` has none.
       const { exit, fault } = chosen.tcp;
       const isBypassed = used?.tcp.fault && !refusing.has(service_id);
@@ -208,12 +231,34 @@ export function createFailover(
     if (isWaiting) cancelReport = clock.after(RULES_EVERY_MS, () => report(chosen, firsts));
   }
 
+  /** A new direct link begins on the hub, before the reconcilers see it. */
+  function reviewNewLinks(name: string): void {
+    const isNew = (entry: DesiredTproxyService) => hasRelays(entry) && !recorded.has(entry.service_id);
+    if (name === 'tproxy' && projections.desired('tproxy').entries.some(isNew)) review();
+  }
+
+  tunnel.onDoubt(() => {
+    if (!isRunning || !projections.desired('tproxy').entries.some(hasRelays)) return;
+    cancelHaste ??= clock.after(HASTE_MS, () => {
+      cancelHaste = undefined;
+      review();
+    });
+  });
+
   const reviews = recurring(clock, REVIEW_EVERY_MS, review);
   return {
-    ...reviews,
+    start() {
+      if (!isRunning) projections.bus.on('changed', reviewNewLinks);
+      isRunning = true;
+      reviews.start();
+    },
     stop() {
+      isRunning = false;
+      projections.bus.off('changed', reviewNewLinks);
       reviews.stop();
       cancelReport?.();
+      cancelHaste?.();
+      cancelHaste = undefined;
     },
     detours,
     inForce: () => inForce,

@@ -113,7 +113,11 @@ function createEntry(t: Test, seed: number) {
       answersProbes: () => true,
       pathsTo,
       isPending: () => false,
-      tunnel: { review() {}, stats: () => ({ port: 4500, peers: EXITS.map(tunnelTo) }) as never },
+      tunnel: {
+        review() {},
+        onDoubt() {},
+        stats: () => ({ port: 4500, peers: EXITS.map(tunnelTo) }) as never,
+      },
       record,
     });
     failed.clear();

@@ -4,6 +4,8 @@ import { ALL_SITES } from '../../../events/sites.ts';
 import { accessAt } from '../../../projections/effect/access.ts';
 import type { Routing } from '../../../projections/effect/routing.ts';
 import type { RouteView } from '../../../projections/views.ts';
+import { linksOf } from '../sites/spec.ts';
+import type { SiteSpec } from '../spec.ts';
 import type { PlannedRule } from './plan.ts';
 import { type RuleSite, sitesFor } from './spec.ts';
 
@@ -14,9 +16,13 @@ export function withAccess(
   peerId: (name: string) => string,
 ): Routing {
   // The routes already have the networks of their sites.
+  const links = linksOf(sites as readonly SiteSpec[]).filter(({ is_direct }) => is_direct);
   const routes = () =>
-    routing.map(({ entry, routes: all }) => {
-      const own = all.filter(({ dest_site_id }) => dest_site_id !== ALL_SITES);
+    routing.map(({ entry, exits, routes: all }) => {
+      const link = links.find(
+        (one) => peerId(one.entry) === entry.id && one.exits.some((exit) => peerId(exit) === exits[0]?.id),
+      );
+      const own = all.filter(({ dest_site_id: to }) => to !== ALL_SITES && (!link || to !== link.to));
       const plain = own.map(
         ({ source_site_id: _source, dest_site_id: _dest, ...route }) => route as RouteView,
       );

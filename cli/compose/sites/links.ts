@@ -128,7 +128,9 @@ export function deriveLinks(
   const byId = new Map(current.map((service) => [service.id, service]));
   const derived = views.services.list().flatMap((row) => {
     const old = byId.get(row.id);
-    const routes = views.routes.ofService(row.id).map((route) => old?.routes[route.id] ?? specOf(route));
+    const routes = views.routes
+      .ofService(row.id)
+      .map((route) => ({ ...(old?.routes[route.id] ?? specOf(route)), priority: route.priority }));
     const isOutside = old && !links.has(old.id) && (removable(old) || routes.length === old.routes.length);
     if (isOutside || taken.has(row.id)) return [];
     const narrowed = links.has(row.id) && !routes.some((one) => isLinkRoute(one, row.site_link ?? ''));

@@ -38,6 +38,8 @@ export function wantedSites(
       ...gatewaysNow(id),
       ...past.peers.flatMap((peer) => (peer.site_id === id ? peer.id : [])),
     ].some(isTouched);
+  const nameOf = (id: string) =>
+    ((returns({ id }) ? past.cluster?.sites : sites) ?? []).find((site) => site.id === id)?.name;
   const restored = (past.cluster?.sites ?? []).filter(returns).map((site) => {
     const gateways = named(named(site.gateways).length > 0 ? site.gateways : gatewaysNow(site.id));
     if (gateways.length === 0 && !sites.some(({ id }) => id === site.id))
@@ -45,7 +47,7 @@ export function wantedSites(
         EXIT.general,
         `site '${site.name}' cannot be restored: none of its gateways is still a member. Nothing was changed.`,
       );
-    return { ...DEFAULTS, ...site, ...placeIn(past.cluster?.site_layout, site.id), gateways };
+    return { ...DEFAULTS, ...site, ...placeIn(past.cluster?.site_layout, site.id, nameOf), gateways };
   });
   const others = sites.filter((site) => !returns(site));
   return [...others.map((site) => ({ ...site, gateways: named(gatewaysNow(site.id)) })), ...restored];

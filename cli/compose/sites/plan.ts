@@ -3,10 +3,10 @@ import { SITE_SETTINGS } from '../../../events/site-settings.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SiteState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';
+import { layoutOf, placeIn } from './spec.ts';
 
-const FIELDS = [
-  ...new Set(['name', 'hub', 'branches_reach', ...SITE_SETTINGS.map(({ field }) => field)] as const),
-];
+export const LAYOUT_FIELDS = ['hub', 'branches_reach', 'standby_hub', 'links'] as const;
+const FIELDS = [...new Set(['name', ...LAYOUT_FIELDS, ...SITE_SETTINGS.map(({ field }) => field)] as const)];
 type SiteField = (typeof FIELDS)[number];
 type Value = Exclude<SiteSpec[SiteField], undefined>;
 
@@ -74,6 +74,27 @@ function changeOf(after: SiteSpec, before: SiteState | undefined): readonly Site
     : [{ kind: 'site', action: 'change', name: before.name, before, after, fields }];
 }
 
+/** Gives both ends each link. The standby hub and a link stay if the file says nothing about them, unless it prunes. */
+function withPlaces(sites: readonly WantedSite[], kept: readonly SiteState[], current: readonly SiteState[]) {
+  const named = (name: string) =>
+    sites.find(({ id }) => id && id === current.find((one) => one.name === name)?.id);
+  const hasStandby = sites.some((site) => site.standby_hub);
+  const layout = layoutOf(
+    sites.map((site) => {
+      const old = kept.find(({ id }) => id === site.id);
+      const unstated = (old?.links ?? [])
+        .flatMap((name) => named(name) ?? [])
+        .filter((other) => !other.links);
+      return {
+        ...site,
+        standby_hub: site.standby_hub ?? (!hasStandby && old?.standby_hub === true),
+        links: site.links ?? unstated.map(({ name }) => name),
+      };
+    }),
+  );
+  return sites.map((site) => ({ ...site, ...placeIn(layout, site.name) }));
+}
+
 /** @throws Failure when a site would have no gateway, or that of a site which stays */
 export function planSites(
   wanted: readonly WantedSite[],
@@ -90,20 +111,31 @@ export function planSites(
       );
   }
   const hasHub = wanted.some(({ hub }) => hub);
-  const after = [
-    ...wanted.map((site) => ({ ...site, id: matched.get(site)?.id })),
-    ...staying.map((site) => (hasHub ? { ...site, hub: false, branches_reach: null } : site)),
-  ];
+  const after = withPlaces(
+    [
+      ...wanted.map((site) => ({ ...site, id: matched.get(site)?.id })),
+      ...staying.map(({ standby_hub: _, links: __, ...site }) =>
+        hasHub ? { ...site, hub: false, branches_reach: null } : site,
+      ),
+    ],
+    current.filter((site) => !removable(site)),
+    current,
+  );
   // The routes of a deleted site do not pass to another site that takes its name.
   const nameOf = ({ id, name }: SiteState): string =>
     after.find((site) => site.id === id)?.name ?? (after.some((site) => site.name === name) ? id : name);
+  const renamed = new Map(
+    current.map((site) => [site.name, nameOf(site)] as const).filter(([was, is]) => was !== is),
+  );
+  const linksOf = ({ links = [] }: SiteState) => links.map((name) => renamed.get(name) ?? name);
+  const present = current.map((site) => ({ ...site, links: linksOf(site) }));
   const isUnconnected = after.length > 1 && matched.size < wanted.length && !after.some(({ hub }) => hub);
   return {
     changes: [
       ...after.flatMap((site) =>
         changeOf(
           site,
-          current.find(({ id }) => id === site.id),
+          present.find(({ id }) => id === site.id),
         ),
       ),
       ...unlisted
@@ -112,11 +144,9 @@ export function planSites(
           (before): SiteChange => ({ kind: 'site', action: 'remove', name: before.name, before, fields: [] }),
         ),
     ],
-    before: current.map((site) => ({ ...site, name: nameOf(site) })),
+    before: present.map((site) => ({ ...site, name: nameOf(site) })),
     after,
-    renamed: new Map(
-      current.map((site) => [site.name, nameOf(site)] as const).filter(([was, is]) => was !== is),
-    ),
+    renamed,
     warnings: [
       ...staying.map(
         ({ name }) =>

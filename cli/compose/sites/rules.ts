@@ -3,11 +3,14 @@ import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { SITE_SETTINGS } from '../../../events/site-settings.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
+import { atOnce } from '../../../events/slices.ts';
 import { didYouMean } from '../../../events/text/suggest.ts';
 import { linkName } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
+import { setLinks, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
 import { valuesAfter } from '../../../src/commands/sites/settings.ts';
+import { transactionOn } from '../../../src/commands/staged-views.ts';
 import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
@@ -47,7 +50,7 @@ export function checkSites(
   const hubs = new Map<string, string>();
   const checked: SiteSpec[] = [];
   for (const parsed of sites) {
-    const { name, hub, covers } = parsed;
+    const { name, hub, standby_hub, links, covers } = parsed;
     if (hub?.value)
       refuseTwice(
         hubs,
@@ -64,12 +67,20 @@ export function checkSites(
       gateways: [],
       shared_address: null,
       networks: [],
+      ...(standby_hub && { standby_hub: standby_hub.value }),
+      ...(links && { links: links.value }),
       ...(covers && { covers: covers.value }),
     };
     const viewsWith = (site: SiteSpec) => withSites(staged.views, members, [...checked, site]);
     const site = { ...checkValues(parsed, empty, viewsWith(empty), refuse), name: name.value };
     checked.push({ ...site, gateways: checkGateways(parsed, file, viewsWith(site), refuse) });
   }
+  const views = withSites(
+    staged.views,
+    members,
+    checked.map((site) => ({ ...site, standby_hub: false, links: [] })),
+  );
+  checkSecondPaths(sites, views, refuse);
   checkOverlaps(sites, checked, peers, refuse);
   checkReferences(file, refuse);
   return checked;
@@ -116,6 +127,33 @@ function checkGateways(
   if (value.length > 0 && value.every((one) => names.includes(one)))
     attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks, planContext()));
   return distinct;
+}
+
+function checkSecondPaths(sites: readonly ParsedSite[], views: Views, refuse: Refuse): void {
+  const standbys = new Map<string, string>();
+  const names = sites.map(({ name }) => name.value);
+  for (const { name, standby_hub, links } of sites) {
+    const stated = standby_hub?.value ? standby_hub : links?.value.length ? links : undefined;
+    if (stated === undefined || names.includes('')) continue;
+    if (views.sites().layout === undefined) {
+      refuse(stated.at, `${stated === links ? 'links' : 'standby_hub'} needs a site with 'hub: true'`);
+      continue;
+    }
+    if (standby_hub?.value) {
+      const twice = (first: string) => `site '${first}' is already the standby hub; a cluster has only one`;
+      refuseTwice(standbys, 'standby', name.value, standby_hub.at, twice, refuse);
+      attempt(standby_hub.at, refuse, () => atOnce(setStandbyHub(transactionOn(views), name.value)));
+    }
+    if (links === undefined) continue;
+    for (const other of links.value)
+      if (names.includes(other))
+        attempt(links.at, refuse, () => atOnce(setLinks(transactionOn(views), [[name.value, other]])));
+      else
+        refuse(
+          links.at,
+          () => `links names '${other}', which is not one of the sites.${didYouMean(other, names)}`,
+        );
+  }
 }
 
 function checkOverlaps(

@@ -4,20 +4,38 @@
  */
 import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
 import { isNarrowed } from '../../../events/net/route-choice.ts';
-import { ALL_SITES, type BranchReach } from '../../../events/sites.ts';
+import { ALL_SITES } from '../../../events/sites.ts';
 import { isForInternet } from '../../../projections/sites/internet.ts';
+import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import {
   linkName,
-  SITE_ROUTE_PRIORITY,
+  linkPriority,
+  relaysOf,
   SITE_SERVICE_SETTINGS,
   type SiteLink,
   wantedLinks,
 } from '../../../projections/sites/links.ts';
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
-import type { SitesView } from '../../../projections/views.ts';
+import type { SiteLayout, SitesView } from '../../../projections/views.ts';
 import { hasSite, type Sides } from '../../text/route-sides.ts';
 import { type PeerSpec, type RouteSpec, type ServiceSpec, type SiteSpec, settingsFrom } from '../spec.ts';
+
+type Place = Pick<SiteSpec, 'name'> &
+  Partial<Pick<SiteSpec, 'hub' | 'branches_reach' | 'standby_hub' | 'links'>>;
+
+/** Names stand for the ids of sites. */
+export function layoutOf(sites: readonly Place[]): SiteLayout | undefined {
+  const hub = sites.find((site) => site.hub);
+  const stated = hub && {
+    hub_id: hub.name,
+    branches_reach: hub.branches_reach ?? 'all',
+    standby_hub_id: sites.find((site) => site.standby_hub)?.name,
+    links: sites.flatMap(({ name, links = [] }) => links.map((other) => [name, other])),
+  };
+  const names = new Set(sites.map(({ name }) => name));
+  return layoutAmong(stated as SiteLayout | undefined, (name) => names.has(name));
+}
 
 /** Names stand for the ids of sites and peers. */
 export function viewOf(sites: readonly SiteSpec[]): SitesView {
@@ -29,11 +47,10 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
     networks: networks as readonly Cidr[],
   }));
   const byName = new Map(all.map((site) => [site.name as string | undefined, site]));
-  const hub = sites.find((site) => site.hub);
   return {
     all,
     blocked: [],
-    layout: hub && { hub_id: hub.name as SiteId, branches_reach: hub.branches_reach ?? 'all' },
+    layout: layoutOf(sites),
     get: (name) => byName.get(name),
     nameOf: (name) => name,
     hasHad: () => false,
@@ -42,12 +59,15 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
 
 /** The part of the layout that a site holds. */
 export const placeIn = (
-  layout: { readonly hub_id: string; readonly branches_reach: BranchReach } | null | undefined,
+  layout: SiteLayout | null | undefined,
   id: string,
-) =>
-  layout?.hub_id === id
-    ? { hub: true, branches_reach: layout.branches_reach }
-    : { hub: false, branches_reach: null };
+  nameOf: (id: string) => string | undefined = (name) => name,
+) => ({
+  hub: layout?.hub_id === id,
+  branches_reach: layout?.hub_id === id ? layout.branches_reach : null,
+  standby_hub: layout?.standby_hub_id === id,
+  links: linkedWith(layout, id).flatMap((other) => nameOf(other) ?? []),
+});
 
 /** The route once for each pair of networks that it stands for. */
 export function matchesIn<Route extends RouteSpec>(
@@ -78,15 +98,27 @@ export function withSitesRenamed<Route extends Sides>(
 export interface Link extends SiteLink {
   /** The gateways of the far site. */
   readonly exits: readonly string[];
+  /** Those of the hubs that pass its traffic on. */
+  readonly relays: readonly string[];
 }
 
 export function linksOf(sites: readonly SiteSpec[]): readonly Link[] {
   const view = viewOf(sites);
-  return wantedLinks(view).map((link) => ({ ...link, exits: view.get(link.to)?.gateways ?? [] }));
+  return wantedLinks(view).map((link) => ({
+    ...link,
+    exits: view.get(link.to)?.gateways ?? [],
+    relays: relaysOf(view, link),
+  }));
 }
 
-export const linkRoute = ({ dest_site_id = '' }: { readonly dest_site_id?: string }): RouteSpec => ({
-  priority: SITE_ROUTE_PRIORITY,
+export const linkRoute = ({
+  dest_site_id = '',
+  is_direct = false,
+}: {
+  readonly dest_site_id?: string;
+  readonly is_direct?: boolean;
+}): RouteSpec => ({
+  priority: linkPriority({ is_direct }),
   source_cidr: null,
   dest_cidr: null,
   dest_site: dest_site_id,
@@ -112,10 +144,11 @@ export function farSideOf(
   const branch = sites.find(({ services }) => services.includes(id));
   if (branch === undefined) return undefined;
   // A former gateway is in no list.
-  const isFromHub =
-    sites.some(({ hub, gateways }) => hub && gateways.includes(source_peer)) ||
-    (!branch.gateways.includes(source_peer) && routes.some(({ dest_site }) => dest_site === branch.name));
-  return isFromHub ? branch.name : ALL_SITES;
+  const leadsThere =
+    !branch.gateways.includes(source_peer) &&
+    (sites.some(({ gateways }) => gateways.includes(source_peer)) ||
+      routes.some(({ dest_site }) => dest_site === branch.name));
+  return leadsThere ? branch.name : ALL_SITES;
 }
 
 export function withNarrowing<Service extends ServiceSpec>(
@@ -127,10 +160,10 @@ export function withNarrowing<Service extends ServiceSpec>(
 }
 
 /** The settings of a link where the file gives none. */
-export const linkDefaults = ({ exits }: Link, target_peer = exits[0] ?? '') => ({
+export const linkDefaults = ({ exits, relays }: Link, target_peer = exits[0] ?? '') => ({
   ...SITE_SERVICE_SETTINGS,
   target_peer,
-  fallback_peers: exits.filter((exit) => exit !== target_peer),
+  fallback_peers: [...exits, ...relays].filter((exit) => exit !== target_peer),
 });
 
 /** The service that the agent would create. */

@@ -3,6 +3,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
+import { linkPriority } from '../../../projections/sites/links.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
@@ -45,7 +46,8 @@ export function viewsOf(
     const branch = sites.find((site) => site.services.includes(service.id))?.name;
     const ends = farSideOf(service, sites) === ALL_SITES ? [branch, hub] : [hub, branch];
     const formerAt = (peer: string, at: number) => peerOf(peer, { membership: 'removed', site_id: ends[at] });
-    return branch ? [service.source_peer, service.target_peer].map(formerAt) : [];
+    const isDirect = service.routes.some(({ priority }) => priority === linkPriority({ is_direct: true }));
+    return branch && !isDirect ? [service.source_peer, service.target_peer].map(formerAt) : [];
   });
   const { views, staging } = stageViews(new Fold());
   atOnce(staging(services.flatMap((one) => serviceEvents(one.id, one, farSideOf(one, sites)))));

@@ -2,16 +2,23 @@
 import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { BranchReach } from '../../../events/sites.ts';
 import type { SiteSpec } from '../spec.ts';
-import type { SiteChange } from './plan.ts';
+import { LAYOUT_FIELDS, type SiteChange, type SitePlan } from './plan.ts';
+import { layoutOf } from './spec.ts';
 
 export type SiteStep =
   | { readonly kind: 'write site'; readonly site: SiteSpec; readonly id: string | undefined }
   | { readonly kind: 'delete site'; readonly site: string; readonly id: string }
   /** Without a hub it disconnects them. */
-  | { readonly kind: 'connect sites'; readonly hub: string | null; readonly branches_reach?: BranchReach };
+  | {
+      readonly kind: 'connect sites';
+      readonly hub: string | null;
+      readonly branches_reach?: BranchReach;
+      readonly standby_hub?: string | null;
+      readonly links?: readonly (readonly string[])[];
+    };
 
 const isLayout = ({ field }: SiteChange['fields'][number]): boolean =>
-  field === 'hub' || field === 'branches_reach';
+  LAYOUT_FIELDS.some((one) => one === field);
 
 /** An older agent refuses an added setting, even at its default. */
 function written(site: SiteSpec, fields: SiteChange['fields']): SiteSpec {
@@ -28,8 +35,10 @@ function inTurn(changes: readonly SiteChange[]): readonly SiteChange[] {
   return ready.length === 0 ? changes : [...ready, ...inTurn(changes.filter((one) => !ready.includes(one)))];
 }
 
-export function siteSteps(changes: readonly SiteChange[]): readonly SiteStep[] {
+export function siteSteps(plan: SitePlan | undefined): readonly SiteStep[] {
+  const { changes = [], before = [], after = [] } = plan ?? {};
   const steps: SiteStep[] = [];
+  const [was, layout] = [layoutOf(before), layoutOf(after)];
   const hub = changes.find(({ after, fields }) => after?.hub && fields.some(isLayout))?.after;
   const former = changes.find(({ before, after }) => before?.hub && !after?.hub);
   // The agent does not delete the hub of connected sites.
@@ -38,6 +47,14 @@ export function siteSteps(changes: readonly SiteChange[]): readonly SiteStep[] {
     if (before && !after) steps.push({ kind: 'delete site', site: before.name, id: before.id });
   for (const { before, after, fields } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
     if (after) steps.push({ kind: 'write site', site: written(after, fields), id: before?.id });
-  if (hub) steps.push({ kind: 'connect sites', hub: hub.name, branches_reach: hub.branches_reach ?? 'all' });
+  if (layout && changes.some(({ fields }) => fields.some(isLayout)))
+    steps.push({
+      kind: 'connect sites',
+      hub: layout.hub_id,
+      branches_reach: layout.branches_reach,
+      // An older agent refuses these fields.
+      ...((layout.standby_hub_id ?? was?.standby_hub_id) && { standby_hub: layout.standby_hub_id ?? null }),
+      ...((layout.links ?? was?.links) && { links: layout.links ?? [] }),
+    });
   return steps;
 }

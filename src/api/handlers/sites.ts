@@ -4,7 +4,7 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { changedIn } from '../../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { Work } from '../../../events/slices.ts';
-import { linkServices, missingLinks } from '../../../projections/sites/links.ts';
+import { branchOf, linkServices, missingLinks } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
@@ -15,6 +15,7 @@ import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
+import { setLink } from '../../commands/sites/second-paths.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
@@ -24,6 +25,7 @@ import { peerResource } from '../resources.ts';
 import {
   ConnectSitesBody,
   JoinSiteBody,
+  LinkSitesBody,
   ReleaseNetworksBody,
   SharedAddressBody,
   type Site,
@@ -39,7 +41,7 @@ function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof S
   const [links, missing, nowOf] = [linkServices(views), missingLinks(views), servicesNow(context)];
   return ({ id, name, networks, shared_address, gateways: ids, ...added }) => {
     const is_hub = layout?.hub_id === id;
-    const isOwn = ({ from, to }: (typeof missing)[number]): boolean => !is_hub && (from === id || to === id);
+    const isOwn = (link: (typeof missing)[number]): boolean => branchOf(link) === id;
     const gateways = ids
       .map((one) => requirePeer(views, one))
       .map((peer) => ({
@@ -50,7 +52,8 @@ function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof S
       }));
     function stateOf(): Static<typeof Site>['state'] {
       if (gateways.length === 0) return 'no_gateway';
-      if (layout === undefined || missing.some(isOwn)) return 'not_connected';
+      if (layout === undefined || missing.some((link) => !link.is_direct && isOwn(link)))
+        return 'not_connected';
       const isCut = links.some(
         ({ entry, to, service }) => entry === identity.peerId && to === id && nowOf(service).paths?.tcp.fault,
       );
@@ -80,7 +83,13 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     const { layout, all, blocked, nameOf } = views.sites();
     const counts = new Map(context.guardFacts().blocked?.map(({ cidr, packets }) => [cidr, packets]));
     return {
-      layout: layout ? { ...layout, hub: nameOf(layout.hub_id) } : null,
+      layout: layout
+        ? {
+            ...layout,
+            hub: nameOf(layout.hub_id),
+            ...(layout.standby_hub_id && { standby_hub: nameOf(layout.standby_hub_id) }),
+          }
+        : null,
       sites: all.map(sitePresenter(context)),
       blocked_networks: blocked.map((one) => ({
         ...one,
@@ -130,6 +139,18 @@ export function siteEndpoints(app: App, context: ApiContext): void {
       return listed();
     },
   );
+
+  for (const verb of ['link', 'unlink'])
+    app.post(`/v1/sites/${verb}`, { schema: { body: LinkSitesBody } }, async (request) => {
+      await change(
+        request,
+        (transaction, at) => setLink(transaction, request.body.sites, verb === 'link', at),
+        {
+          namedIn: (_, event) => [event],
+        },
+      );
+      return listed();
+    });
 
   app.post('/v1/sites/release', { schema: { body: ReleaseNetworksBody } }, async (request) => {
     await change(request, ({ views: now, add }, at) => add(releaseEvents(now, request.body.networks, at)));

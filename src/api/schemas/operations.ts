@@ -309,6 +309,22 @@ export const OPERATIONS = {
     scope: 'peers.write',
     answers: { 200: Sites },
   },
+  'POST /v1/sites/link': {
+    id: 'linkSites',
+    summary: 'Connect two branches directly',
+    dryRun: true,
+    lane: 'change',
+    scope: 'peers.write',
+    answers: { 200: Sites },
+  },
+  'POST /v1/sites/unlink': {
+    id: 'unlinkSites',
+    summary: 'End the direct link between two branches',
+    dryRun: true,
+    lane: 'change',
+    scope: 'peers.write',
+    answers: { 200: Sites },
+  },
   'POST /v1/sites/release': {
     id: 'releaseNetworks',
     summary: 'Stop blocking networks that have left a site',

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
-import { BranchReachField, CoversField } from '../../../events/catalogue/site.ts';
+import { BranchReachField, CoversField, SitePairField } from '../../../events/catalogue/site.ts';
 import {
   ADDED_SITE_SETTINGS,
   type AddedSiteSettings,
@@ -54,7 +54,7 @@ export const Site = Type.Object(
       },
     ),
     services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
-      description: 'The services that connect a branch with the hub. Empty for the hub.',
+      description: 'The services that lead to a branch, and its own to the hub. Empty for the hub.',
     }),
   },
   strict,
@@ -62,7 +62,19 @@ export const Site = Type.Object(
 export const Sites = Type.Object(
   {
     layout: Nullable(
-      Type.Object({ hub_id: SiteIdField, hub: NameField, branches_reach: BranchReachField }, strict),
+      Type.Object(
+        {
+          hub_id: SiteIdField,
+          hub: NameField,
+          branches_reach: BranchReachField,
+          standby_hub_id: Type.Optional(SiteIdField),
+          standby_hub: Type.Optional(NameField),
+          links: Type.Optional(
+            Type.Array(SitePairField, { description: 'The pairs of branches that have a direct link.' }),
+          ),
+        },
+        strict,
+      ),
       {
         description: 'Null unless the sites are connected.',
       },
@@ -125,6 +137,8 @@ export const UpdateSiteBody = Type.Object(
   },
   { ...strict, minProperties: 1 },
 );
+const TwoBranches = Type.Array(SiteName, { minItems: 2, maxItems: 2, examples: [['paris', 'rome']] });
+export const LinkSitesBody = Type.Object({ sites: TwoBranches }, strict);
 export const ConnectSitesBody = Type.Object(
   {
     hub: Type.Optional(
@@ -133,6 +147,15 @@ export const ConnectSitesBody = Type.Object(
       }),
     ),
     branches_reach: Type.Optional(BranchReachField),
+    standby_hub: Type.Optional(
+      Nullable(SiteName, {
+        description:
+          'Passes on the traffic of the sites that cannot reach the hub. Null removes it. Since 1.11.',
+      }),
+    ),
+    links: Type.Optional(
+      Type.Array(TwoBranches, { maxItems: 1_000, description: 'Replaces all direct links. Since 1.11.' }),
+    ),
     adopt: Type.Optional(
       Type.Boolean({
         description:

@@ -16,8 +16,8 @@ const eventsOf = (type: 'site.networks_blocked' | 'site.networks_released', all:
 
 /** For a change that has turned one state into the other. */
 export function blockEvents(before: Views, after: Views): readonly AnyNewEvent[] {
-  const stripped = linkServices(before).flatMap(({ service, to }) =>
-    after.routes.countOf(service.id) === 0 ? to : [],
+  const stripped = linkServices(before).flatMap(({ service, to, is_direct }) =>
+    !is_direct && after.routes.countOf(service.id) === 0 ? to : [],
   );
   const was = before.sites().blocked;
   const now = blockedAfter(before.sites(), after.sites(), new Set(stripped));

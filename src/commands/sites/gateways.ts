@@ -3,6 +3,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { MAX_GATEWAYS } from '../../../events/sites.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
+import { isHub } from '../../../projections/sites/layout.ts';
 import type { PeerView, SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
@@ -67,7 +68,7 @@ export function gatewayEvents(
   const joining = gateways.filter((id) => !site.gateways.includes(id)).map((id) => requirePeer(views, id));
   for (const peer of joining) {
     requireFree(views, peer);
-    if (views.sites().layout?.hub_id === site.id) requireHubGateway(peer);
+    if (isHub(views.sites().layout, site.id)) requireHubGateway(peer);
   }
   const others = joining.filter(({ id }) => id !== localPeer);
   requireFeature(others, 'sites');

@@ -3,6 +3,7 @@ import type { PeerId, SiteId } from '../../../events/brand.ts';
 import { prefixLength } from '../../../events/net/cidr.ts';
 import { MAX_GATEWAYS, type UsedNetwork } from '../../../events/sites.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { hubsOf } from '../../../projections/sites/layout.ts';
 import { ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
 import type { InvitationView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../decision.ts';
@@ -46,7 +47,7 @@ export function siteOfInvitation(
       '/client_networks',
       `a gateway of site ${site.name} has the networks of that site. Omit --client-networks.`,
     );
-  const isHub = site?.id === layout.hub_id;
+  const isHub = hubsOf(layout).some((id) => id === site?.id);
   if (isHub && command.role === 'limited')
     throw invalid(
       '/role',

@@ -1,3 +1,4 @@
+import type { SiteId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
@@ -14,12 +15,17 @@ import type { Transaction } from '../staged-views.ts';
 import { requireHubGateway, requireHubWithoutLan } from './gateways.ts';
 import { dropRoute, makeLink } from './links.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
+import { linkEvent, requireSecondPaths, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
 import { createSite } from './sites.ts';
 
 export interface LayoutSettings {
   /** A site, or the id of its gateway. Null disconnects the sites. By default the present hub, or else this host's site. */
   readonly hub?: string | null | undefined;
   readonly branches_reach?: BranchReach | undefined;
+  /** Null removes it. If it becomes the hub, the former hub takes its place. */
+  readonly standby_hub?: string | null | undefined;
+  /** All pairs of branches that have a direct link. */
+  readonly links?: readonly (readonly string[])[] | undefined;
   /** Makes a site of every member with client networks, and replaces their address routes. */
   readonly adopt?: boolean | undefined;
 }
@@ -47,7 +53,7 @@ function* adoptPeers(transaction: Transaction, context: DecisionContext): Work {
 /** The oldest ordinary service between two sites that keeps addresses gets the route to the site, in place of its copies. */
 export function* adoptServices(transaction: Transaction, context: DecisionContext): Work {
   const { views, add } = transaction;
-  for (const link of missingLinks(views)) {
+  for (const link of missingLinks(views).filter(({ is_direct }) => !is_direct)) {
     const service = views.services
       .list()
       .find(
@@ -76,7 +82,7 @@ export function* setLayout(
 ): Work {
   const { views, add } = transaction;
   requireChangeable(views, context);
-  const { layout } = views.sites();
+  const [{ layout }, before] = [views.sites(), transaction.events.length];
   const {
     hub: named = layout?.hub_id ?? context.localPeer,
     branches_reach = layout?.branches_reach ?? 'all',
@@ -96,20 +102,35 @@ export function* setLayout(
     );
   if (hub?.networks.length === 0) requireHubWithoutLan(views, context);
   for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
+  // The roles that end are ended in the log, so that no later move of the hub brings them back.
+  const ends = (site: SiteId): boolean => hub === undefined || site === hub.id;
+  const isPromoted = layout?.standby_hub_id !== undefined && ends(layout.standby_hub_id);
+  yield* add([
+    ...(isPromoted ? [standbyEvent(null)] : []),
+    ...(layout?.links ?? []).filter((pair) => pair.some(ends)).map((pair) => linkEvent(pair, false)),
+  ]);
   if (hub?.id !== layout?.hub_id || (layout !== undefined && branches_reach !== layout.branches_reach))
     yield* add([
       { type: 'site.layout_set', entity: 'sites', data: { hub_id: hub?.id ?? null, branches_reach } },
     ]);
+  const former = isPromoted && hub ? views.sites().get(layout.hub_id) : undefined;
+  const { standby_hub = former?.gateways.length ? former.id : undefined, links } = settings;
+  if (standby_hub !== undefined) yield* setStandbyHub(transaction, standby_hub);
+  if (links !== undefined) yield* setLinks(transaction, links);
+  if (transaction.events.length > before) requireSecondPaths(views, context);
   if (settings.adopt) yield* adoptServices(transaction, context);
 }
 
 /** The layout after a command that has named a part of it. */
 export function namedLayoutEvents(
   views: Views,
-  { hub, branches_reach }: LayoutSettings,
+  { hub, branches_reach, standby_hub }: LayoutSettings,
 ): readonly AnyNewEvent[] {
   const { layout } = views.sites();
-  return layout && (hub ?? branches_reach)
-    ? [{ type: 'site.layout_set', entity: 'sites', data: layout }]
-    : [];
+  if (layout === undefined) return [];
+  const data = { hub_id: layout.hub_id, branches_reach: layout.branches_reach };
+  return [
+    ...((hub ?? branches_reach) ? [{ type: 'site.layout_set', entity: 'sites', data } as const] : []),
+    ...(standby_hub === undefined ? [] : [standbyEvent(layout.standby_hub_id ?? null)]),
+  ];
 }

@@ -8,20 +8,25 @@ import { ALL_SITES } from '../../../events/sites.ts';
 import type { Work } from '../../../events/slices.ts';
 import { freeName } from '../../../events/text/free-name.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { hubsOf, linkedWith } from '../../../projections/sites/layout.ts';
 import {
+  branchOf,
   type LinkService,
+  linkBetween,
   linkKey,
   linkName,
+  linkOf,
+  linkPriority,
   linkServices,
-  SITE_ROUTE_PRIORITY,
+  relaysOf,
   SITE_SERVICE_SETTINGS,
   type SiteLink,
   wantedLinks,
 } from '../../../projections/sites/links.ts';
-import type { RouteView, ServiceView } from '../../../projections/views.ts';
+import type { RouteView, ServiceView, SitesView } from '../../../projections/views.ts';
 import type { DecisionContext } from '../decision.ts';
 import { isMember } from '../peers.ts';
-import { decideAddRoutes } from '../routes.ts';
+import { decideAddRoutes, decideUpdateRoute } from '../routes.ts';
 import { decideCreateService, decideUpdateService, type ServiceChange } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
 
@@ -47,7 +52,7 @@ export const markEvent = (entity: ServiceId, site_link: string | null): AnyNewEv
 export function* makeLink(
   { views, add }: Transaction,
   service: ServiceId,
-  { dest_site_id: dest_site }: SiteLink,
+  { dest_site_id: dest_site, is_direct }: SiteLink,
   context: DecisionContext,
   predecessor?: LinkService,
 ): Work {
@@ -58,7 +63,7 @@ export function* makeLink(
   );
   const routes = (narrowed.length > 0 ? narrowed : [{}]).map((route) => ({
     ...route,
-    priority: SITE_ROUTE_PRIORITY,
+    priority: linkPriority({ is_direct }),
     dest_site,
   }));
   yield* add((yield* decideAddRoutes(views, service, routes, context)).events);
@@ -88,37 +93,42 @@ function inherited(service: ServiceView | undefined): ServiceChange {
 /** The link between the same two sites, or else the one that served the same branch and direction before the hub moved. */
 function predecessorOf(link: SiteLink, known: readonly LinkService[]): LinkService | undefined {
   const isToHub = ({ dest_site_id }: SiteLink): boolean => dest_site_id === ALL_SITES;
-  const end = isToHub(link) ? 'from' : 'to';
   return (
-    known.find(({ from, to }) => from === link.from && to === link.to) ??
-    known.find((one) => isToHub(one) === isToHub(link) && one[end] === link[end])
+    known.find((one) => one.from === link.from && one.to === link.to && one.is_direct === link.is_direct) ??
+    known.find((one) => !one.is_direct && isToHub(one) === isToHub(link) && branchOf(one) === branchOf(link))
   );
 }
 
-/** Exits that stay keep their order, and so do fallbacks that never belonged to the site. */
-function exitsFor({ base, views }: Transaction, { to }: SiteLink, service: ServiceView | undefined) {
-  const gateways = views.sites().get(to)?.gateways ?? [];
+/** Exits that stay keep their order, and so do fallbacks that never belonged to the link. */
+function exitsFor({ base, views }: Transaction, link: SiteLink, service: ServiceView | undefined) {
+  const gateways = views.sites().get(link.to)?.gateways ?? [];
+  const before = service && base.services.get(service.id);
+  const former = [link.to, ...((before && linkBetween(base, before))?.via ?? [])];
   const named = service ? namedExits(service) : [];
   const isUsable = (id: PeerId) => isMember(views.peers.get(id));
   const own = [...named.filter((id) => gateways.includes(id)), ...gateways].filter(isUsable);
-  const others = named.filter((id) => base.peers.get(id)?.site_id !== to && isUsable(id));
-  const [target_peer_id, ...fallback_peer_ids] = own.length === 0 ? [] : new Set([...own, ...others]);
+  const others = named.filter((id) => !former.some((site) => site === base.peers.get(id)?.site_id));
+  const more = [...relaysOf(views.sites(), link), ...others].filter(isUsable);
+  const [target_peer_id, ...fallback_peer_ids] = own.length === 0 ? [] : new Set([...own, ...more]);
   return target_peer_id && { target_peer_id, fallback_peer_ids };
 }
 
-/** The sites whose gateways the transaction has changed. A new hub changes all. */
-function changedSites({ base, views }: Transaction): (site: string) => boolean {
+/** The links whose gateways the transaction has changed, or that it has made or ended. A new hub or standby changes all. */
+function changedLinks({ base, views }: Transaction): (link: SiteLink) => boolean {
   const [before, after] = [base.sites(), views.sites()];
-  return (id) =>
-    before.layout?.hub_id !== after.layout?.hub_id ||
-    before.get(id)?.gateways.join() !== after.get(id)?.gateways.join();
+  const termsIn = ({ layout, get }: SitesView, { from, to, via }: SiteLink): string =>
+    JSON.stringify([
+      hubsOf(layout),
+      linkedWith(layout, to).includes(from),
+      [from, to, ...via].map((site) => get(site)?.gateways),
+    ]);
+  return (link) => termsIn(before, link) !== termsIn(after, link);
 }
 
 /** Run it last in a transaction. Unless it `repairs`, a service that an operator has deleted stays deleted. */
 export function* relink(transaction: Transaction, context: DecisionContext, repairs = false): Work {
   const { base, views, events, add } = transaction;
-  const hasChanged = changedSites(transaction);
-  const isDue = ({ from, to }: SiteLink): boolean => repairs || hasChanged(from) || hasChanged(to);
+  const isDue = repairs ? () => true : changedLinks(transaction);
   const wanted = new Map(
     wantedLinks(views.sites())
       .filter(isDue)
@@ -136,7 +146,7 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
   const isStale = (one: LinkService): boolean =>
     !wanted.has(linkKey(one)) &&
     (views.sites().get(one.from)?.gateways.length !== 0 ||
-      base.sites().layout?.hub_id !== views.sites().layout?.hub_id);
+      linkBetween(views, one.service)?.dest_site_id !== one.dest_site_id);
   for (const { routes } of known.filter(isStale))
     for (const route of routes) yield* dropRoute(transaction, route);
 
@@ -147,9 +157,25 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
   for (const [key, link] of wanted) {
     yield;
     const entry = views.peers.get(link.entry);
-    for (const { service } of present.get(key) ?? []) {
+    for (const { service, routes } of present.get(key) ?? []) {
+      const old = base.services.get(service.id);
+      // The hub has moved to its entry's site, or away from it.
+      if (old && linkOf(base, old)?.is_direct === !link.is_direct)
+        for (const { id } of routes)
+          yield* add(
+            decideUpdateRoute(views, service.id, id, { priority: linkPriority(link) }, context).events,
+          );
       const exits = exitsFor(transaction, link, service);
-      if (exits) yield* add(decideUpdateService(views, service.id, exits, context).events);
+      const isAdopted = link.is_direct && old && !linkOf(base, old);
+      if (exits)
+        yield* add(
+          decideUpdateService(
+            views,
+            service.id,
+            { ...exits, ...(isAdopted && { on_failure: 'reject' }) },
+            context,
+          ).events,
+        );
       if (repairs && views.routes.countOf(service.id) === 0)
         yield* makeLink(transaction, service.id, link, context);
     }

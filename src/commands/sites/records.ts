@@ -6,7 +6,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { SITE_TYPES } from '../../../events/sites.ts';
 import { forEachOf, type Work } from '../../../events/slices.ts';
-import { linkBetween, linkOf } from '../../../projections/sites/links.ts';
+import { linkBetween, linkOf, linkPriority } from '../../../projections/sites/links.ts';
 import type { Views } from '../../../projections/views.ts';
 import { transactionOn } from '../staged-views.ts';
 import { blockEvents } from './blocked.ts';
@@ -19,7 +19,14 @@ function marks(before: Views, after: Views, changed: ReadonlySet<unknown>): read
     const old = before.services.get(id);
     const found = changed.has(id) ? (linkOf(after, service) ?? (old && linkOf(before, old))) : undefined;
     const far = found?.dest_site_id ?? site_link;
-    const mark = far === linkBetween(after, service)?.dest_site_id ? far : null;
+    // A concurrent `unlink` can leave a direct service behind. Without the mark, its route would be an exception to the access rules.
+    const isLeftOver = () =>
+      far === site_link &&
+      after.routes
+        .ofService(id)
+        .some((route) => route.dest_site_id === far && route.priority === linkPriority({ is_direct: true }));
+    const mark =
+      far === null || far === linkBetween(after, service)?.dest_site_id || isLeftOver() ? far : null;
     return mark === site_link ? [] : markEvent(id, mark);
   });
 }

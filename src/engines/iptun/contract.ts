@@ -167,6 +167,8 @@ export interface TunnelEngine {
   noteTraffic(peerId: string): void;
   /** Sets the maker of the links for paths without UDP. `switched`: `isOverLink` may have changed. */
   onLinks(links: { dial(peerId: string, path: number): void; switched(): void }): void;
+  /** The listener is called when the tunnel to a peer becomes suspect. */
+  onDoubt(listener: () => void): void;
   /** The listener gets the descriptor of each new device, and none just before that is closed. */
   onDevice(listener: (peerId: string, fd?: number) => void): void;
   /** The calls to the peer take a TCP link in place of UDP. */

@@ -88,6 +88,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let behind = false;
   let bell = -1;
   let subscriptions: (() => void)[] = [];
+  let tellDoubt: (() => void) | undefined;
   let tellDevice: Parameters<TunnelEngine['onDevice']>[0] = () => {};
   let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
@@ -214,7 +215,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       // Without a key the probes are lost, so a peer without a session fails like any other.
       if (probes.length > 0 && state.keyring.send !== undefined) due.push([state.number, probes]);
       const { phase, isOverLink } = state.paths;
-      if (phase === 'suspect' && state.phase !== phase) deps.doubt?.(peerId);
+      if (phase === 'suspect' && state.phase !== phase) {
+        deps.doubt?.(peerId);
+        tellDoubt?.();
+      }
       if (isOverLink !== state.isOverLink || (isOverLink && state.phase !== phase)) links?.switched();
       state.isOverLink = isOverLink;
       state.phase = phase;
@@ -409,6 +413,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       hurry();
     },
 
+    onDoubt(listener) {
+      tellDoubt = listener;
+    },
     onDevice(listener) {
       tellDevice = listener;
     },

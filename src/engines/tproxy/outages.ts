@@ -15,6 +15,8 @@ export interface Outages {
   review(): ReadonlyMap<string, Readonly<Record<string, string | null>>>;
   /** As of the last review the peer takes connections, although it may not be trusted yet. */
   answers(peerId: string): boolean;
+  /** The peer has neither taken a link nor failed yet. */
+  isUntried(peerId: string): boolean;
 }
 
 /** Milliseconds a peer has to have links again before it is trusted; doubled each time it soon fails again, up to the most. */
@@ -61,6 +63,7 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
 
   return {
     answers: (peerId) => peers.get(peerId)?.answersSince !== undefined,
+    isUntried: (peerId) => !peers.get(peerId)?.isOut && peers.get(peerId)?.answersSince === undefined,
     review() {
       const { entries, peers: known } = engine.configured();
       const { carriers } = engine.stats();

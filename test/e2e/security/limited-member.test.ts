@@ -160,6 +160,8 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       createSite: [['/v1/sites', { name: 'mine', gateway_ids: [branchId], networks: ['10.99.0.0/16'] }]],
       joinSite: [['/v1/sites/join', { networks: ['10.99.0.0/16'] }]],
       connectSites: [['/v1/sites/connect', { adopt: true }]],
+      linkSites: [['/v1/sites/link', { sites: ['mine', 'other'] }]],
+      unlinkSites: [['/v1/sites/unlink', { sites: ['mine', 'other'] }]],
       updateSite: [[`/v1/sites/site_${'0'.repeat(26)}`, { networks: ['10.99.0.0/16'] }]],
       deleteSite: [[`/v1/sites/site_${'0'.repeat(26)}`]],
       reportSharedAddress: [['/v1/sites/shared-address', { held: true }]],

@@ -20,7 +20,7 @@ export class Network {
   wires: readonly Wire[];
   readonly #time: VirtualTime;
   readonly #changed: () => void;
-  /** Lines, and `PORT SITE`, once for each fault that lasts. */
+  /** Lines, `PORT SITE` and `SITE SITE`, once for each fault that lasts. */
   readonly #faults: { readonly what: string; readonly since: number }[] = [];
 
   constructor(plan: Plan, time: VirtualTime, changed: () => void) {
@@ -42,7 +42,9 @@ export class Network {
     return (
       this.wires.includes(a) &&
       this.wires.includes(b) &&
-      !this.#faults.some(({ what }) => what === a.line || what === b.line)
+      !this.#faults.some(({ what }) =>
+        [a.line, b.line, `${a.site} ${b.site}`, `${b.site} ${a.site}`].includes(what),
+      )
     );
   }
 
@@ -62,7 +64,7 @@ export class Network {
   }
 
   /** Gives the function that ends the faults. */
-  fail(all: readonly (Line | `${Port} ${Site}`)[]): () => Promise<void> {
+  fail(all: readonly (Line | `${Port | Site} ${Site}`)[]): () => Promise<void> {
     const faults = all.map((what) => ({ what, since: this.#time.now }));
     this.#faults.push(...faults);
     this.#changed();

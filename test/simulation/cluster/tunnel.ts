@@ -106,6 +106,7 @@ export function createTunnel(
       exits = given;
     },
     noteTraffic() {},
+    onDoubt() {},
     onDevice() {},
     onLinks(links) {
       switched = links.switched;

@@ -72,6 +72,7 @@ function createWorld({ answersProbes = true } = {}) {
         for (const { peerId, end } of tunnels)
           end.role = exits.has(peerId) ? (answersProbes ? 'exit' : 'mute') : 'other';
       },
+      onDoubt() {},
       stats: () => ({ port: 51_840, peers: tunnels.map(statsOf) }) as never,
     },
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),

@@ -33,7 +33,19 @@ function contains(outer, inner) {
 
 const steps = fc.array(
   fc.record({
-    act: fc.constantFrom('set', 'set', 'set', 'grant', 'gateways', 'delete', 'hub', 'reach'),
+    act: fc.constantFrom(
+      'set',
+      'set',
+      'set',
+      'grant',
+      'gateways',
+      'delete',
+      'hub',
+      'reach',
+      'standby',
+      'links',
+      'links',
+    ),
     name: fc.constantFrom('hq', 'a', 'b', 'c'),
     networks: fc.subarray(POOL, { minLength: 1, maxLength: 2 }),
     hosts: fc.subarray([0, 1, 2, 3, 4, 5], { minLength: 1, maxLength: 2 }),
@@ -51,7 +63,22 @@ function planned(list, { act, name, networks, hosts }, peers) {
   }
   if (act === 'delete' && name !== list.hub) {
     delete next.sites[name];
+    next.links = list.links.filter((pair) => !pair.includes(name));
+    if (list.standby === name) next.standby = undefined;
     return [{ kind: 'delete_site', id: name }, next];
+  }
+  if (act === 'standby') {
+    next.standby = [list.hub, list.standby].includes(name) ? undefined : name;
+    return [{ kind: 'connect_sites', settings: { standby_hub: next.standby ?? null } }, next];
+  }
+  if (act === 'links') {
+    const others = Object.keys(list.sites).filter((other) => ![name, list.hub].includes(other));
+    next.links = name === list.hub ? [] : others.slice(0, hosts.length).map((other) => [name, other]);
+    return [{ kind: 'connect_sites', settings: { links: next.links } }, next];
+  }
+  if (act === 'hub') {
+    next.links = list.links.filter((pair) => !pair.includes(name));
+    if (list.standby === name) next.standby = list.hub;
   }
   if (act === 'hub' || act === 'reach') {
     const settings =
@@ -82,9 +109,13 @@ const isValid = ({ sites }) =>
   );
 
 /** Each remote network with the exits for it. Branches that are kept apart have the same routes. */
-function expectedAt({ sites, hub }, peer) {
+function expectedAt({ sites, hub, standby, links }, peer) {
   const own = Object.keys(sites).find((name) => sites[name].gateway_ids.includes(peer));
-  const exitsTo = (name) => (own === hub || name === hub ? sites[name] : sites[hub])?.gateway_ids ?? [];
+  const hubs = own === standby ? [] : own === hub ? [standby] : [hub, standby];
+  const isNext = (name) =>
+    [hub, standby].includes(own) || links.some((pair) => pair.includes(own) && pair.includes(name));
+  const exitsTo = (name) =>
+    [...new Set([isNext(name) && name, ...hubs])].flatMap((site) => sites[site]?.gateway_ids ?? []);
   return Object.keys(own ? sites : {})
     .filter((name) => name !== own)
     .flatMap((name) => sites[name].networks.map((cidr) => `${cidr} ${exitsTo(name).toSorted()}`))
@@ -96,7 +127,10 @@ function described(rows, { entries }) {
     entries
       .filter((one) => one.service_id === id)
       .flatMap((one) => [one.peer_id, ...(one.standby_peer_ids ?? [])]);
-  return rows.map((row) => `${row.dest_cidr} ${exitsOf(row.service_id).sort()}`).sort();
+  const winners = new Map(
+    rows.toSorted((a, b) => a.priority - b.priority).map((row) => [row.dest_cidr, row]),
+  );
+  return [...winners.values()].map((row) => `${row.dest_cidr} ${exitsOf(row.service_id).sort()}`).sort();
 }
 
 t.test('every gateway routes each network to its one site', async (t) => {
@@ -104,7 +138,10 @@ t.test('every gateway routes each network to its one site', async (t) => {
   fc.assert(
     fc.property(steps, (drawn) => {
       const { hq, log, views, admit, invite, change } = createOffices(t);
-      const peers = [hq, ...[1, 2, 3, 4, 5].map((n) => admit(`host${n}`, invite({ role: 'full' })))];
+      const peers = [
+        hq,
+        ...[1, 2, 3, 4, 5].map((n) => admit(`host${n}`, invite({ role: 'full' }), '1.11.0')),
+      ];
       const copy = new MemoryLog();
       const hosts = peers.map((localPeer) =>
         createProjections({ localPeer }, { log: copy, clock: new VirtualClock() }),
@@ -113,6 +150,7 @@ t.test('every gateway routes each network to its one site', async (t) => {
       let list = {
         hub: 'hq',
         branches_reach: 'all',
+        links: [],
         sites: { hq: { networks: ['10.0.0.0/24'], gateway_ids: [hq] } },
       };
       for (const step of drawn) {
@@ -138,6 +176,7 @@ t.test('every gateway routes each network to its one site', async (t) => {
         if (n === copy.events.length >> 1) fold = Fold.decode(fold.encode());
       }
       deepStrictEqual(fold.sites().all, views.sites().all);
+      deepStrictEqual(fold.sites().layout, views.sites().layout);
       for (const peer of peers) {
         const rows = deriveOne('firewall', fold, peer).classes.flatMap(({ routes }) => routes);
         deepStrictEqual(described(rows, deriveOne('tproxy', fold, peer)), expectedAt(list, peer));

@@ -60,6 +60,43 @@ t.test(
   },
 );
 
+t.test('a standby hub and direct links are the same by file and by command', async (t) => {
+  const [byFile, byHand] = [await cluster(t, '1.11.0'), await cluster(t, '1.11.0')];
+  const DR = { name: 'dr', gateways: ['twin'], networks: ['10.5.0.0/24'] };
+  const standby = { ...DR, standby_hub: true };
+  for (const one of [byFile, byHand]) await one.apply({ sites: [...SITES, DR] });
+  const milan = { ...ROME, name: 'milan', gateways: ['rome'] };
+  const swapped = [{ ...HQ, hub: false, standby_hub: true }, PARIS, milan, { ...DR, hub: true }];
+  for (const [what, line, sites] of [
+    ['a standby', 'sites connect --standby-hub dr', [...SITES, standby]],
+    ['a link', 'sites link rome paris', [HQ, PARIS, { ...ROME, links: ['paris'] }, standby]],
+    ['absent keys keep both', 'sites update rome --name milan', [HQ, PARIS, milan, DR]],
+    ['the hubs change places', 'sites connect --hub dr', swapped],
+    [
+      'no standby',
+      'sites connect --standby-hub none',
+      swapped.with(0, { ...swapped[0], standby_hub: false }),
+    ],
+    [
+      'no link',
+      'sites unlink paris milan',
+      [{ ...HQ, hub: false }, { ...PARIS, links: [] }, ...swapped.slice(2)],
+    ],
+  ] as const) {
+    const before = await byFile.exported();
+    await byFile.apply({ sites }, '');
+    await byHand.good(`${line} --yes`);
+    const after = await byHand.exported();
+    t.strictSame(await byFile.exported(), after, what);
+    if (after.sites.some(({ name }) => name === 'rome'))
+      t.strictSame(after.services, [], 'their services follow from the sites');
+    await byFile.good('compose rollback --yes');
+    t.strictSame(await byFile.exported(), before, 'rolled back');
+    await byFile.good('compose rollback --yes');
+    t.strictSame(await byFile.exported(), after, 'and forward again');
+  }
+});
+
 t.test('the hub moves, a gateway changes its site, and a rollback crosses all of it', async (t) => {
   const { agent, apply, exported, good, names } = await cluster(t);
   await apply({ sites: [HQ, ROME, { ...PARIS, gateways: ['paris', 'twin'] }] });
@@ -288,8 +325,8 @@ peers:
   - { name: paris, address: "b:1", client_networks: [10.1.0.0/24] }
   - { name: rome, address: "c:1", client_networks: [10.0.0.0/8] }
 sites:
-  - { name: hq, hub: true, networks: [10.0.0.0/15] }
-  - { name: paris, hub: true, networks: [10.1.0.0/24], shared_address: 10.1.0.1/24, covers: [rome, hg] }
+  - { name: hq, hub: true, networks: [10.0.0.0/15], standby_hub: true }
+  - { name: paris, hub: true, networks: [10.1.0.0/24], shared_address: 10.1.0.1/24, covers: [rome, hg], links: [hq, paris, rom] }
   - { name: roma, networks: [0.0.0.0/0] }
   - { name: all, gateways: [oslo], networks: [] }
 services:

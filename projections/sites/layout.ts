@@ -1,0 +1,35 @@
+/** The roles of the sites: the hub, its standby, and the branches with a direct link. Pure. */
+import type { SiteId } from '../../events/brand.ts';
+import type { SiteLayout } from '../views.ts';
+
+export const pairKey = (sites: readonly string[]): string => sites.toSorted().join(' ');
+
+/** Leaves out the deleted sites, and the hub as a standby or as an end of a link. Concurrent changes can give it both roles. */
+export function layoutAmong(stored: SiteLayout | undefined, exists: (id: SiteId) => boolean) {
+  if (stored === undefined || !exists(stored.hub_id)) return undefined;
+  const { hub_id, branches_reach, standby_hub_id } = stored;
+  const isBranch = (id: SiteId): boolean => id !== hub_id && exists(id);
+  const pairs = (stored.links ?? []).filter((pair) => pair.every(isBranch));
+  const links = [...new Map(pairs.map((pair) => [JSON.stringify(pair.toSorted()), pair.toSorted()]))]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, pair]) => pair);
+  return {
+    hub_id,
+    branches_reach,
+    ...(standby_hub_id && isBranch(standby_hub_id) && { standby_hub_id }),
+    ...(links.length > 0 && { links }),
+  } as SiteLayout;
+}
+
+/** The hub, and then its standby. */
+export const hubsOf = (layout: SiteLayout | undefined): readonly SiteId[] =>
+  layout ? [layout.hub_id, layout.standby_hub_id ?? []].flat() : [];
+
+export const isHub = (layout: SiteLayout | undefined, site: string | undefined): boolean =>
+  hubsOf(layout).includes(site as SiteId);
+
+/** The branches with which a site has a direct link. */
+export const linkedWith = (layout: Pick<SiteLayout, 'links'> | null | undefined, site: string) =>
+  (layout?.links ?? []).flatMap((pair) =>
+    pair.includes(site as SiteId) ? pair.filter((id) => id !== site) : [],
+  );

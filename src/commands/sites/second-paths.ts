@@ -1,0 +1,112 @@
+/** Decides on the standby hub and the direct links. The caller ends the transaction with `relink`. */
+import type { SiteId } from '../../../events/brand.ts';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
+import type { Work } from '../../../events/slices.ts';
+import { linkedWith, pairKey } from '../../../projections/sites/layout.ts';
+import { overlapsAmong, ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
+import type { SiteLayout, SiteView, Views } from '../../../projections/views.ts';
+import type { DecisionContext } from '../decision.ts';
+import { requireFeature } from '../features.ts';
+import { requireChangeable } from '../gate.ts';
+import { isMember, requirePeer } from '../peers.ts';
+import type { Transaction } from '../staged-views.ts';
+import { requireHubGateway } from './gateways.ts';
+import { invalid, requireSite } from './lookup.ts';
+
+export const standbyEvent = (standby_hub_id: SiteId | null): AnyNewEvent => ({
+  type: 'site.standby_hub_set',
+  entity: 'sites',
+  data: { standby_hub_id },
+});
+
+export const linkEvent = (sites: readonly SiteId[], linked: boolean): AnyNewEvent => ({
+  type: 'site.link_set',
+  entity: 'sites',
+  data: { site_ids: sites.toSorted(), linked },
+});
+
+function requireLayout(views: Views, pointer: string): SiteLayout {
+  const { layout } = views.sites();
+  if (layout !== undefined) return layout;
+  throw invalid(pointer, "the sites are not connected. First run 'arctic sites connect'.");
+}
+
+/**
+ * An older full member would leave these services out when it changes a site. An older branch carries them, but it cannot keep
+ * branches apart, and refuses a second sender whose networks lie in the hub's.
+ */
+export function requireSecondPaths(views: Views, { localPeer }: DecisionContext): void {
+  const { layout, all } = views.sites();
+  if (layout?.standby_hub_id === undefined && layout?.links === undefined) return;
+  const overlaps = overlapsAmong(ownedNetworks(ownersIn(views))).length > 0;
+  const mustKnow = ({ id }: SiteView): boolean =>
+    linkedWith(layout, id).length > 0
+      ? overlaps || layout.branches_reach === 'hub'
+      : overlaps && layout.standby_hub_id !== undefined;
+  const gateways = all.filter(mustKnow).flatMap((site) => site.gateways);
+  const acting = views.peers
+    .list()
+    .filter((peer) => isMember(peer) && (peer.role === undefined || gateways.includes(peer.id)));
+  requireFeature(
+    acting.filter(({ id }) => id !== localPeer),
+    'siteLinks',
+  );
+}
+
+export function* setStandbyHub({ views, add }: Transaction, named: string | null): Work {
+  const site = named === null ? undefined : requireSite(views, named);
+  if (site?.id === views.sites().layout?.standby_hub_id) return;
+  if (site && site.id === requireLayout(views, '/standby_hub').hub_id)
+    throw invalid(
+      '/standby_hub',
+      `site ${site.name} is the hub, and cannot be its own standby. Choose another site.`,
+    );
+  if (site?.gateways.length === 0)
+    throw invalid(
+      '/standby_hub',
+      `site ${site.name} cannot be the standby hub: it has no gateway. Give it one, or choose another site.`,
+    );
+  for (const id of site?.gateways ?? []) requireHubGateway(requirePeer(views, id));
+  yield* add([standbyEvent(site?.id ?? null)]);
+}
+
+function requireBranches(views: Views, named: readonly string[], pointer: string): readonly SiteId[] {
+  const { hub_id } = requireLayout(views, pointer);
+  const sites = named.map((one) => requireSite(views, one));
+  const [hub, [first, second]] = [sites.find(({ id }) => id === hub_id), sites];
+  if (first === second)
+    throw invalid(pointer, `site ${first?.name} cannot be linked with itself. Name two branches.`);
+  if (hub)
+    throw invalid(
+      pointer,
+      `site ${hub.name} is the hub, and always has a direct link with every branch. Name two branches.`,
+    );
+  return sites.map(({ id }) => id);
+}
+
+/** Replaces all direct links. */
+export function* setLinks({ views, add }: Transaction, named: readonly (readonly string[])[]): Work {
+  const byKey = (pairs: readonly (readonly SiteId[])[]) =>
+    new Map(pairs.map((pair) => [pairKey(pair), pair]));
+  const present = byKey(views.sites().layout?.links ?? []);
+  const wanted = byKey(named.map((pair) => requireBranches(views, pair, '/links')));
+  yield* add([
+    ...[...present].flatMap(([key, pair]) => (wanted.has(key) ? [] : linkEvent(pair, false))),
+    ...[...wanted].flatMap(([key, pair]) => (present.has(key) ? [] : linkEvent(pair, true))),
+  ]);
+}
+
+/** Returns the event that states the result, whether that is new or not. */
+export function* setLink(
+  { views, add }: Transaction,
+  named: readonly string[],
+  linked: boolean,
+  context: DecisionContext,
+): Work<AnyNewEvent> {
+  requireChangeable(views, context);
+  const pair = requireBranches(views, named, '/sites');
+  const isLinked = views.sites().layout?.links?.some((one) => pairKey(one) === pairKey(pair)) ?? false;
+  if (isLinked !== linked) yield* add([linkEvent(pair, linked)]);
+  if (linked) requireSecondPaths(views, context);
+  return linkEvent(pair, linked);
+}

@@ -1,0 +1,159 @@
+/**
+ * A standby hub and a direct link on real hosts, with drawn partial partitions. The witnesses are the addresses that servers see, and a
+ * provider that counts private packets.
+ */
+import type { Test } from 'tap';
+import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { releaseCommand } from '../../../ops/lab/release.ts';
+import { pairOf, pairsAmong, wayOf } from '../../cluster/second-path-model.ts';
+import { seeds } from '../../seeds.ts';
+import { seededRandom } from '../../simulation/virtual-clock.ts';
+import { applied } from '../scenes/barrier.ts';
+import { sourceSeen } from '../scenes/source-echo.ts';
+import { createSites, within } from './site.ts';
+
+const BRANCHES = ['a', 'b'];
+/** Keeps one UDP flow running, and prints a line for each answer. */
+const CALL = `
+import socket, sys, time
+s = socket.socket(type=socket.SOCK_DGRAM); s.connect((sys.argv[1], 7000)); s.settimeout(0.1)
+while True:
+    try: s.send(b'x'); print(s.recv(100).decode(), flush=True)
+    except OSError: pass
+    time.sleep(0.1)`;
+const CONNECT = `import errno, socket, sys
+s = socket.socket(); s.settimeout(3); print(errno.errorcode.get(s.connect_ex((sys.argv[1], 7000)), 'open'))`;
+
+/** @param release of both branches */
+export async function takeSecondPaths(t: Test, release?: string): Promise<void> {
+  const s = await createSites(
+    t,
+    { a: 'public', hq: 'public', b: 'public', dr: 'public' },
+    {
+      programOf: async ({ name }) =>
+        release && BRANCHES.includes(name) ? releaseCommand(release) : arcticCommand(),
+    },
+  );
+  const { lab, names } = s;
+  const ordered = pairsAmong(names).flatMap((pair) => [pair, pair.toReversed()]);
+  await s.call('hq', 'PUT', '/v1/cluster/admission', { invitation_required: true });
+  for (const peer of BRANCHES) await s.call('hq', 'PUT', `/v1/peers/${s.idOf(peer)}`, { role: 'limited' });
+  for (const name of names)
+    await s.call('hq', 'POST', '/v1/sites', {
+      name,
+      gateway_ids: [s.idOf(name)],
+      networks: [s.lanOf(name).network],
+    });
+  await s.call('hq', 'POST', '/v1/sites/connect', { standby_hub: 'dr' });
+  await applied(s.members);
+  const lans = names.map((name) => s.lanOf(name).network).join();
+  await lab.exec('core', [
+    'nft',
+    `table inet provider { chain lans { type filter hook forward priority -10; ip daddr { ${lans} } counter drop; }; }`,
+  ]);
+  const calls = new Map(
+    ordered.map(([from, to]) => [
+      `${from} ${to}`,
+      lab.spawn(s.lanOf(from).host, ['python3', '-S', '-c', CALL, s.lanOf(to).address]),
+    ]),
+  );
+  const layout = { hub: 'hq', standby: 'dr', links: new Set<string>() };
+
+  async function cut(...pairs: (readonly string[])[]): Promise<void> {
+    const rules = pairs.flatMap((pair) =>
+      (['ipv4', 'ipv6'] as const).map((family) => {
+        const [ip, ends] = [
+          family === 'ipv4' ? 'ip' : 'ip6',
+          pair.map((site) => lab.host(site).address[family]).join(),
+        ];
+        return `${ip} saddr { ${ends} } ${ip} daddr { ${ends} } drop;`;
+      }),
+    );
+    await lab.exec('core', [
+      'nft',
+      `add table inet apart; delete table inet apart; table inet apart { chain lines { type filter hook forward priority 0; ${rules.join(' ')} }; }`,
+    ]);
+  }
+
+  /** Every flow that the model lets through goes on, and new connections keep their client's address. */
+  async function carriesWithout(...pairs: (readonly string[])[]): Promise<void> {
+    await cut(...pairs);
+    const isCut = (a: string, b: string) => pairs.some(([x, y]) => pairOf(x, y) === pairOf(a, b));
+    await Promise.all(
+      ordered
+        .filter(([from, to]) => wayOf(layout, isCut, from, to))
+        .map(async ([from, to]) => {
+          const [client, call] = [s.lanOf(from), calls.get(`${from} ${to}`)];
+          const before = call.output().length;
+          await within(
+            `the call from ${from} to ${to} goes on`,
+            async () => call.output().slice(before).split(client.address).length > 3,
+          );
+          await within(
+            `TCP from ${from} to ${to}`,
+            async () => (await sourceSeen(lab, client.host, s.lanOf(to).address, 'tcp')) === client.address,
+          );
+        }),
+    );
+    t.pass(`without ${pairs.map((pair) => pair.join('-')).join(', ') || 'a fault'}`);
+  }
+  const exitOf = async (site: string, name: string) => {
+    const { services } = await s.call(site, 'GET', '/v1/services');
+    const { carried_by } = await s.call(
+      site,
+      'GET',
+      `/v1/services/${services.find((one) => one.name === name).id}`,
+    );
+    return names.find((one) => s.idOf(one) === carried_by?.peer_id);
+  };
+  /** @param member decides, and must not need the head office */
+  async function holdsRule(member: string, where: string): Promise<void> {
+    if (release) return;
+    const connect = async () =>
+      (
+        await lab.exec(s.lanOf('a').host, ['python3', '-S', '-c', CONNECT, s.lanOf('b').address])
+      ).stdout.trim();
+    const rule = { action: 'deny', from: ['a'], to: ['b'], protocol: 'tcp' };
+    const { key } = await s.call(member, 'POST', '/v1/access-rules', rule);
+    await t.resolves(
+      within('the rule refuses', async () => (await connect()) === 'ECONNREFUSED'),
+      `a rule holds ${where}`,
+    );
+    await s.call(member, 'DELETE', `/v1/access-rules/${key}`);
+  }
+
+  await carriesWithout();
+  await carriesWithout(['a', 'hq']);
+  await carriesWithout(['a', 'hq'], ['b', 'hq'], ['dr', 'hq']);
+  await holdsRule('dr', 'on the standby');
+  await carriesWithout();
+  await t.resolves(
+    within('a returns', async () => (await exitOf('a', 'a-hq')) === 'hq'),
+    'a branch returns to the hub',
+  );
+
+  t.strictSame(await s.complaints('hq'), []);
+
+  await cut(['a', 'b']);
+  t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /stays on the hub/ });
+  layout.links.add(pairOf('a', 'b'));
+  await carriesWithout(['a', 'b']);
+  await carriesWithout(
+    ...BRANCHES.flatMap((branch) => [
+      [branch, 'hq'],
+      [branch, 'dr'],
+    ]),
+  );
+  await cut();
+  await holdsRule('hq', 'on the direct link');
+  for (const seed of seeds('1')) {
+    const { fraction } = seededRandom(seed);
+    for (let round = 0; round < 2; round += 1)
+      await carriesWithout(...pairsAmong(names).filter(() => fraction() < 0.4));
+  }
+  t.match(
+    (await lab.exec('core', ['nft', 'list table inet provider'])).stdout,
+    'packets 0 ',
+    'nothing is readable',
+  );
+}
