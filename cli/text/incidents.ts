@@ -2,7 +2,13 @@
 import { groupBy } from '../../events/group-by.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { Consequence, Incident, Story } from '../../projections/verdict/story.ts';
-import { fateLines, headlineOf, inOrder, listText } from '../../projections/verdict/story-text.ts';
+import {
+  fateLines,
+  headlineOf,
+  inOrder,
+  listText,
+  namedServices,
+} from '../../projections/verdict/story-text.ts';
 import { entry, periodSpan } from './story.ts';
 
 export const CONSEQUENCE_INDENT = '    ';
@@ -51,6 +57,7 @@ export function storyEntries(
   return [
     ...inOrder([...incidents, ...unrouted.map((one) => ({ ...one, severity: 'info' as const }))])
       .filter(({ severity }) => isPast || severity !== 'info')
+      .map((one) => (details ? one : { ...one, services: namedServices(one.cause, one.services) }))
       .flatMap((one) => [
         `${one.severity === 'info' ? 'note' : one.severity}: ${headlineOf(one, timeText)}`,
         ...[

@@ -1,10 +1,12 @@
 /** The names, memberships and ends of services that a log has seen, each dated by when its change was made. */
 import type { AnyEvent } from '../../events/envelope.ts';
+import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { sorting, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { isoTime, timeOf } from '../../events/time/hlc.ts';
 import { compareStamps } from '../folds/stamp.ts';
+import { linkServices } from '../sites/links.ts';
 import { hasDeparted } from '../sites/view.ts';
 import type { Plan, Roster } from '../verdict/roster.ts';
 import type { Views } from '../views.ts';
@@ -46,18 +48,27 @@ function follow(life: Life, { type, data }: AnyEvent, time: string): void {
 /** Every peer, and the services of the range with their plans in it. */
 export function* rosterIn(
   log: Pick<LogReader, 'pages'>,
-  views: Pick<Views, 'peers'>,
+  views: Views,
   nameOf: NameOf,
   { since, until }: { readonly since: string; readonly until: string },
 ): Work<Roster> {
   const events: AnyEvent[] = [];
-  for (const page of log.pages({ types: [...JOINS, ...ENDS, ...SETTINGS] })) {
+  for (const page of log.pages({ types: [...JOINS, ...ENDS, ...SETTINGS, 'peer.gateway_activated'] })) {
     events.push(...page);
     yield;
   }
   const lives = new Map<string, Life>();
+  const holders = new Map<string, { readonly id: string; readonly from: string; until: string | null }[]>();
   for (const event of yield* sorting(events, compareStamps)) {
     const time = isoTime(timeOf(event.hlc));
+    if (event.type === 'peer.gateway_activated') {
+      const earlier = holders.get(event.data.site_id) ?? [];
+      const last = earlier.at(-1);
+      if (last) last.until = time;
+      earlier.push({ id: event.entity, from: time, until: null });
+      holders.set(event.data.site_id, earlier);
+      continue;
+    }
     const life = lives.get(event.entity) ?? { from: time, until: null, names: [], plans: [] };
     follow(life, event, time);
     lives.set(event.entity, life);
@@ -66,7 +77,16 @@ export function* rosterIn(
     ...{ id, name: nameOf(id) ?? id, from, until: end },
     ...(names.length > 1 && { names: names.map((one) => ({ ...one, until: one.until ?? end })) }),
   });
+  const { all, layout } = views.sites();
+  const gateways = groupBy(views.peers.list(), ({ site_id }) => site_id);
+  const links = new Set<string>(linkServices(views).map(({ service }) => service.id));
+  const sites = all.map(({ id, name }) => ({
+    ...{ id, name, is_hub: id === layout?.hub_id },
+    gateway_ids: gateways.get(id)?.map((one) => one.id) ?? [],
+    holders: holders.get(id)?.filter((one) => (one.until ?? since) >= since) ?? [],
+  }));
   return {
+    ...(sites.length > 0 && { sites }),
     // The views know which departures count.
     members: views.peers.list().flatMap((peer) => {
       const life = lives.get(peer.id);
@@ -76,6 +96,7 @@ export function* rosterIn(
       .filter(([id, life]) => id.startsWith('svc_') && life.from <= until && (life.until ?? since) >= since)
       .map(([id, life]) => ({
         ...thing(id, life, life.until),
+        ...(links.has(id) && ({ is_site_service: true } as const)),
         plans: life.plans.filter(
           ({ from }, at) => (from ?? '') <= until && (life.plans[at + 1]?.from ?? until) >= since,
         ),

@@ -55,6 +55,8 @@ export interface Report extends Group, Span {
 /** An incident of the cluster that still takes reports. Members and services are IDs. */
 export interface Draft extends Span, Pick<ClusterIncident, 'cause' | 'summary' | 'detail' | 'began_by'> {
   readonly members: readonly string[];
+  /** The gateway that carries the traffic of the lost one. */
+  readonly standIn?: string | undefined;
   readonly reports: Report[];
   readonly inferred: readonly Omit<AffectedService, 'name'>[];
 }

@@ -9,6 +9,7 @@ import { faultsAtHubs } from './hubs.ts';
 import { type Draft, groupsOf, type Item, incidentOf, mayCause, type Report, worst } from './incidents.ts';
 import { lostPeers, witnessesOf } from './losses.ts';
 import { outageDrafts } from './outage-drafts.ts';
+import { isIdle, severityIn } from './pairs.ts';
 import { indexRoster, type RosterIndex } from './roster.ts';
 import { indexSpans } from './span-index.ts';
 import {
@@ -40,9 +41,14 @@ function affectedBy({ subject: id, period, problem }: Item): Omit<AffectedServic
 const sortKey = (name: string): string =>
   name.toLowerCase().replaceAll(/\d+/g, (digits) => digits.padStart(12, '0'));
 
-function servicesOf({ reports, inferred }: Draft, roster: RosterIndex): readonly AffectedService[] {
+function servicesOf(draft: Draft, roster: RosterIndex): readonly AffectedService[] {
+  const { reports, inferred } = draft;
   const ranked = (one: Omit<AffectedService, 'name'>, item?: Item) => ({
-    one: { ...one, name: roster.nameOf(one.id, item?.period?.service) },
+    one: {
+      ...one,
+      name: roster.nameOf(one.id, item?.period?.service),
+      ...(roster.isSiteService(one.id) && ({ is_site_service: true } as const)),
+    },
     rank:
       GRAVEST_FIRST.indexOf(one.traffic) + 10 * Number(one.partial) + (item?.problem.isAftermath ? 20 : 0),
   });
@@ -54,7 +60,9 @@ function servicesOf({ reports, inferred }: Draft, roster: RosterIndex): readonly
         const one = affectedBy(item);
         return one ? ranked(one, item) : [];
       }),
-  ].sort((a, b) => a.rank - b.rank || compareTexts(sortKey(a.one.name), sortKey(b.one.name)));
+  ]
+    .filter(({ one }) => !isIdle(one.id, draft, roster))
+    .sort((a, b) => a.rank - b.rank || compareTexts(sortKey(a.one.name), sortKey(b.one.name)));
   return [...groupBy(all, ({ one }) => one.id).values()].flatMap(([gravest]) => gravest?.one ?? []);
 }
 
@@ -131,7 +139,8 @@ function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report
 }
 
 function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
-  const namesOf = (ids: readonly string[]): string => listText(ids.map((id) => roster.nameOf(id)));
+  const namesOf = (ids: readonly string[], [first]: Run): string =>
+    listText(ids.map((id) => roster.placeOf(id, first)));
   const endsOf = (report: Report) => roster.endsOf(report.root.subject, report);
   function exitOf(report: Report): string {
     const exits = endsOf(report).slice(1);
@@ -154,7 +163,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
 
   const onHosts = (run: Run, members = [...new Set(run.map(({ host }) => host))]): Head => ({
     members,
-    summary: `on ${namesOf(members)}`,
+    summary: `on ${namesOf(members, run)}`,
     detail: incidentOf(run[0]).text,
   });
   const atMember = (
@@ -167,7 +176,11 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       (one) => memberOf(one) ?? '',
       (run) => {
         const member = memberOf(run[0]) ?? '';
-        const [summary, detail] = tell(roster.nameOf(member), spanOver(run).until !== null, run[0]);
+        const [summary, detail] = tell(
+          run[0].root.problem.fault === 'lan' ? roster.placeOf(member, run[0]) : roster.nameOf(member),
+          spanOver(run).until !== null,
+          run[0],
+        );
         return { members: [member], summary, detail };
       },
     );
@@ -199,9 +212,9 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     const isOver = spanOver(run).until !== null;
     const summary =
       members.length === 1
-        ? `the clock of ${namesOf(members)} ${isOver ? 'was' : 'is'} wrong`
-        : `the clocks of ${namesOf(members)} ${isOver ? 'differed' : 'differ'}`;
-    return { members, summary, detail: `on ${namesOf([run[0].host])}: ${run[0].root.text}` };
+        ? `the clock of ${namesOf(members, run)} ${isOver ? 'was' : 'is'} wrong`
+        : `the clocks of ${namesOf(members, run)} ${isOver ? 'differed' : 'differ'}`;
+    return { members, summary, detail: `on ${namesOf([run[0].host], run)}: ${run[0].root.text}` };
   }
 
   const incidentsOf: Readonly<Record<Fault, (reports: readonly Report[]) => readonly Draft[]>> = {
@@ -235,7 +248,10 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     const { subject, uplink } = report.root;
     const isAt = (member: string | null | undefined): boolean => members.includes(member ?? '');
     const hasLost = () => reports.some(({ host, root }) => host === subject || root.subject === subject);
+    // A branch's service to the hub also carries its connections to a site that is down.
+    const leadsToAll = roster.isSiteService(subject) && roster.siteOf(endsOf(report)[1])?.is_hub;
     const affects = () =>
+      (link === 'entry' && leadsToAll && members.some(roster.siteOf)) ||
       inferred.some(({ id }) => id === subject) ||
       reports.some(({ parts }) => parts.some((one) => one.subject === subject && affectedBy(one)));
     const tests: Readonly<Record<Link, () => boolean>> = {
@@ -286,7 +302,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
 }
 
 function finish(draft: Draft, roster: RosterIndex): ClusterIncident {
-  const { reports, inferred, members, ...head } = draft;
+  const { reports, inferred, members, standIn: _, ...head } = draft;
   const parts = reports.flatMap(({ host, parts }) =>
     parts.map((one) => ({ ...one, host: roster.nameOf(host) })),
   );
@@ -297,8 +313,10 @@ function finish(draft: Draft, roster: RosterIndex): ClusterIncident {
     from: head.from ?? parts.flatMap(({ from }) => from ?? []).sort()[0] ?? null,
     text: head.detail === null ? head.summary : `${head.summary}: ${head.detail}`,
     severity: worst([
-      ...parts.map(({ severity }) => severity),
-      ...inferred.map(({ traffic }) => (traffic === 'fallback' ? 'warning' : 'critical')),
+      ...parts.map((one) => severityIn(draft, one, roster)),
+      ...inferred.map(({ id, traffic }) =>
+        traffic === 'fallback' || isIdle(id, draft, roster) ? 'warning' : 'critical',
+      ),
     ]),
     services: servicesOf(draft, roster),
     consequences: parts

@@ -4,7 +4,8 @@ import { CAUSES, type Cause } from '../../events/time/period.ts';
 import type { Draft } from './incidents.ts';
 import { isIsolated, type Loss, lossesAround, othersIn, type Witnesses } from './losses.ts';
 import { type Outage, outagesOf } from './outages.ts';
-import { byStart, endOf, PROMPT_MS, type Span, spanOver, startOf } from './spans.ts';
+import { earlierOfPairs, standInOf } from './pairs.ts';
+import { byStart, endOf, isNear, PROMPT_MS, type Span, spanOver, startOf } from './spans.ts';
 import { listText } from './story-text.ts';
 
 /** The causes of a time in which a host had no working agent, the gravest first. */
@@ -59,9 +60,10 @@ function isDown(
   );
 }
 
-function describe(witnesses: Witnesses, outage: Outage) {
+/** @param isWhole the outage has hit both gateways of a pair */
+function describe(witnesses: Witnesses, outage: Outage, isWhole: boolean) {
   const { accounts, roster, unreachable, isGone } = witnesses;
-  const nameOf = (id: string): string => roster.nameOf(id);
+  const nameOf = (id: string): string => (isWhole && roster.siteOf(id)?.name) || roster.placeOf(id, outage);
   const { members, downtimes, losses: own } = outage;
   const [member = '', other] = members;
   const name = nameOf(member);
@@ -84,11 +86,12 @@ function describe(witnesses: Witnesses, outage: Outage) {
     const { cause } = downtime;
     return told(cause, summary, isReset ? HOST_RESET : (CAUSES[cause as Cause] ?? cause));
   }
-  const others = [...othersIn(own, member)].map(nameOf);
+  const others = roster.sidesOf([...othersIn(own, member)], outage, isWhole);
   const [first] = own as [Loss];
   if (silent.length === 0) {
     const { cause, period, text } = first.report.root;
-    const [from, to] = first.host === member ? [[name], others] : [others, [name]];
+    const side = roster.sidesOf([member], outage, isWhole);
+    const [from, to] = first.host === member ? [side, others] : [others, side];
     const summary = `${listText(from)} ${from.length > 1 && until === null ? 'have' : has} no link to ${listText(to)}`;
     return told(cause, summary, period ? period.detail : text);
   }
@@ -121,9 +124,26 @@ function inferred(witnesses: Witnesses, outage: Outage) {
   });
 }
 
-export const outageDrafts = (witnesses: Witnesses): readonly Draft[] =>
-  outagesOf(witnesses).map((outage) => ({
-    ...describe(witnesses, outage),
-    reports: outage.reports,
-    inferred: inferred(witnesses, outage),
-  }));
+export function outageDrafts(witnesses: Witnesses): readonly Draft[] {
+  const { roster } = witnesses;
+  const outages = outagesOf(witnesses);
+  const [drafts, ofPartners] = [new Map<Outage, Draft>(), earlierOfPairs(outages, roster)];
+  for (const outage of outages.toSorted(byStart)) {
+    const earlier = ofPartners.get(outage);
+    const head = describe(witnesses, outage, earlier !== undefined);
+    const [member = '', other] = outage.members;
+    const standIn = earlier || other ? undefined : standInOf(member, head, roster);
+    const carries =
+      standIn && `${roster.nameOf(standIn)} ${head.until === null ? 'carries' : 'carried'} the traffic`;
+    // Two gateways that come back together, or are still lost, are one outage of their site.
+    const part = earlier && isNear(endOf(earlier), endOf(outage)) ? drafts.get(earlier) : undefined;
+    if (earlier && part) drafts.delete(earlier);
+    drafts.set(outage, {
+      ...{ ...head, standIn, members: [...new Set([...head.members, ...(part?.members ?? [])])] },
+      detail: [head.detail, carries].filter(Boolean).join('; ') || null,
+      reports: [...outage.reports, ...(part?.reports ?? [])],
+      inferred: [...inferred(witnesses, outage), ...(part?.inferred ?? [])],
+    });
+  }
+  return outages.flatMap((one) => drafts.get(one) ?? []);
+}

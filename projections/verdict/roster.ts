@@ -19,13 +19,41 @@ export interface Plan {
   readonly on_failure?: Lapse['on_failure'] | undefined;
 }
 
+export interface RosterSite {
+  readonly id: string;
+  readonly name: string;
+  readonly is_hub: boolean;
+  /** Former ones too. */
+  readonly gateway_ids: readonly string[];
+  /** The gateways that have held its shared address, oldest first. */
+  readonly holders: readonly (Span & { readonly id: string })[];
+}
+
+/** The reply of `GET /v1/sites`. */
+export interface SiteList {
+  readonly layout: { readonly hub_id: string; readonly standby_hub_id?: string } | null;
+  readonly sites: readonly (Pick<RosterSite, 'id' | 'name' | 'is_hub'> & {
+    readonly state: string;
+    readonly gateways: readonly { readonly id: string; readonly name: string; readonly is_active: boolean }[];
+    readonly services: readonly { readonly id: string }[];
+  })[];
+}
+
 export interface Roster {
   readonly members: readonly Thing[];
   /** Each plan lasts until the next one. */
-  readonly services: readonly (Thing & { readonly plans: readonly Plan[] })[];
+  readonly services: readonly (Thing & {
+    readonly plans: readonly Plan[];
+    readonly is_site_service?: true;
+  })[];
+  readonly sites?: readonly RosterSite[];
 }
 
 const LONG_AGO = new Date(0).toISOString();
+const NEVER: Span = { from: null, until: LONG_AGO };
+
+export const siteServiceIds = ({ sites }: Pick<SiteList, 'sites'>): ReadonlySet<string> =>
+  new Set(sites.flatMap(({ services }) => services.map(({ id }) => id)));
 
 /** The roster of one moment, from the lists of the API. */
 export const rosterOf = (
@@ -43,13 +71,20 @@ export const rosterOf = (
     readonly state?: string;
     readonly member?: boolean | null;
   }[],
+  { sites = [] }: Partial<Pick<SiteList, 'sites'>> = {},
+  links = siteServiceIds({ sites }),
 ): Roster => ({
+  sites: sites.map(({ id, name, is_hub, gateways }) => ({
+    ...{ id, name, is_hub, gateway_ids: gateways.map((one) => one.id) },
+    holders: gateways.flatMap((one) => (one.is_active ? { id: one.id, from: null, until: null } : [])),
+  })),
   members: peers.map(({ id, name, state, member }) => {
     const isFormer = member === false || state === 'left' || state === 'removed';
     return { id, name, from: null, until: isFormer ? LONG_AGO : null };
   }),
   services: services.map(({ id, name, source_peer_id, target_peer_id, fallback_peer_ids, on_failure }) => ({
     ...{ id, name, from: null, until: null },
+    ...(links.has(id) && { is_site_service: true }),
     plans: [
       {
         from: null,
@@ -70,7 +105,9 @@ const holds = (span: Span, when: When): boolean =>
 
 export type RosterIndex = ReturnType<typeof indexRoster>;
 
-export function indexRoster({ members, services }: Roster) {
+export function indexRoster({ members, services, sites = [] }: Roster) {
+  const siteOf = new Map(sites.flatMap((site) => site.gateway_ids.map((id) => [id, site])));
+  const links = new Set(services.flatMap(({ id, is_site_service }) => (is_site_service ? id : [])));
   const things = new Map([...members, ...services].map((one) => [one.id, one]));
   const plans = new Map(services.map((one) => [one.id, one.plans]));
   const holdersIn = (all: readonly Thing[]) =>
@@ -92,7 +129,29 @@ export function indexRoster({ members, services }: Roster) {
       ? all[0]
       : (all?.findLast((plan) => plan.from === null || timeOf(plan) <= timeOf(when)) ?? all?.[0]);
   }
+  /** The other gateway of a member's site. */
+  const partnerOf = (id: string, when: When): string | undefined =>
+    siteOf.get(id)?.gateway_ids.find((one) => one !== id && holds(things.get(one) ?? NEVER, when));
+  /** A member in a sentence: the only gateway of a site goes by the name of that site. */
+  function placeOf(id: string, when: When): string {
+    const [site, name = id] = [siteOf.get(id), things.get(id)?.name];
+    return site && partnerOf(id, when) ? `gateway ${name} of site ${site.name}` : (site?.name ?? name);
+  }
   return {
+    siteOf: (id: string | undefined) => siteOf.get(id ?? ''),
+    partnerOf,
+    isSiteService: (id: string | null): boolean => links.has(id ?? ''),
+    /** The ends of a lost link. A pair goes by its site's name, unless only its standby gateway has lost the link. */
+    sidesOf(ids: readonly string[], when: When, isWhole: boolean): readonly string[] {
+      const sideOf = (id: string): string => {
+        const site = siteOf.get(id);
+        const isActive = site?.holders.some((one) => one.id === id && holds(one, when));
+        const partner = partnerOf(id, when) ?? '';
+        return site && (isWhole || isActive || ids.includes(partner)) ? site.name : placeOf(id, when);
+      };
+      return [...new Set(ids.map(sideOf))];
+    },
+    placeOf,
     has: (id: string | null): boolean => things.has(id ?? ''),
     nameOf: (id: string, otherwise = id): string => things.get(id)?.name ?? otherwise,
     /** The holder of the name at that time. A host may learn of a rename late, so the nearest holder counts too. */

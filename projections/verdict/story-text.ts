@@ -1,5 +1,6 @@
 /** The sentences of an incident of the cluster. */
 import { groupBy } from '../../events/group-by.ts';
+import { problemOf } from '../../events/problems.ts';
 import { lengthText } from '../../events/time/period.ts';
 import { worstFirst } from './incidents.ts';
 import type { AffectedService, ClusterIncident } from './story.ts';
@@ -13,6 +14,20 @@ export function listText(names: readonly string[], max = 3): string {
 /** The worst first. Within a severity, those that affect traffic precede the warnings about settings. */
 export const inOrder = (incidents: readonly ClusterIncident[]): readonly ClusterIncident[] =>
   worstFirst(incidents.toSorted((a, b) => Number(b.services.length > 0) - Number(a.services.length > 0)));
+
+/**
+ * The services worth naming. An incident that names a lost site says all about the services between the sites, and so does one
+ * that affects only a part of their traffic. Unencrypted traffic is always named.
+ */
+export function namedServices<One extends Told['services'][number]>(
+  cause: string,
+  services: readonly One[],
+): readonly One[] {
+  const isOfSite = ['outage', 'removal', 'uplink'].includes(problemOf(cause).fault ?? '');
+  return services.filter(
+    (one) => !one.is_site_service || one.traffic === 'direct' || !(isOfSite || one.partial),
+  );
+}
 
 /** `hq is down since 15:15: agent crashed; 4 services are affected`. `timeText` formats an ISO time. */
 export function headlineOf(incident: ClusterIncident, timeText: (time: string) => string): string {
@@ -56,6 +71,7 @@ export const fateLines = (
 /** The part of an entry of the timeline that these words need. */
 interface Told {
   readonly kind: string;
+  readonly cause: string;
   readonly time: string;
   readonly began_by?: string;
   readonly until: string | null;
@@ -65,9 +81,13 @@ interface Told {
 }
 
 /** `NOT encrypted: web; rejected: pay and stock`. */
-export const briefFates = ({ services }: Told, maxNames: number): string =>
+export const briefFates = ({ cause, services }: Told, maxNames: number): string =>
   fateLines(
-    { services: services.flatMap(({ traffic, ...one }) => (traffic === null ? [] : { ...one, traffic })) },
+    {
+      services: namedServices(cause, services).flatMap(({ traffic, ...one }) =>
+        traffic === null ? [] : { ...one, traffic },
+      ),
+    },
     maxNames,
     { ...FATES, direct: 'NOT encrypted' },
   ).join('; ');

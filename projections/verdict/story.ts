@@ -85,6 +85,7 @@ export interface AffectedService {
   readonly partial: boolean;
   /** The entry gave no account, so the fate follows from the service's settings. */
   readonly inferred: boolean;
+  readonly is_site_service?: true;
 }
 
 /** `from` and `until` are those of the first cause. A consequence may last longer. */

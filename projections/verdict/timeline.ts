@@ -86,7 +86,14 @@ export function timelineOf(
     ...{ author, reason, details },
   });
   const ofNote = (host: string, { kind, time, until, type, text, details }: Note): Entry => ({
-    ...{ kind, time, until, cause: type, text: `on ${roster.nameOf(host)}: ${text}`, sites: [named(host)] },
+    ...{
+      kind,
+      time,
+      until,
+      cause: type,
+      text: `on ${roster.placeOf(host, { from: time })}: ${text}`,
+      sites: [named(host)],
+    },
     ...{ severity: kind === 'drift' ? 'warning' : 'info', services: [], author: null, reason: null, details },
   });
   /** A host dates the effect of a change by the start of its write, which precedes the change's own time by some milliseconds. */

@@ -36,6 +36,10 @@ export const Incidents = Type.Optional(
   ),
 );
 
+export const IsSiteService = Type.Optional(
+  Type.Literal(true, { description: 'Set for a service that Arctic keeps between two sites.' }),
+);
+
 export const AffectedService = Type.Object(
   {
     id: Type.String(),
@@ -47,6 +51,7 @@ export const AffectedService = Type.Object(
     inferred: Type.Boolean({
       description: 'True if the entry did not respond, so `traffic` is inferred from `on_failure`.',
     }),
+    is_site_service: IsSiteService,
   },
   strict,
 );

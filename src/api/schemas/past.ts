@@ -4,7 +4,7 @@ import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { ENTRY_KINDS } from '../../../projections/verdict/timeline.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { Hubs } from './hubs.ts';
-import { AffectedService, BeganBy, Missing, severity } from './incidents.ts';
+import { AffectedService, BeganBy, IsSiteService, Missing, severity } from './incidents.ts';
 import { Problems } from './questions.ts';
 
 const Texts = (description: string) => Type.Array(Type.String(), { description });
@@ -28,6 +28,17 @@ const Plan = Type.Object(
   },
   strict,
 );
+const Site = Type.Object(
+  {
+    ...named,
+    is_hub: Type.Boolean(),
+    gateway_ids: Type.Array(PeerIdField, { description: 'Former gateways too.' }),
+    holders: Type.Array(Type.Object({ id: PeerIdField, ...span }, strict), {
+      description: 'The gateways that have held its shared address, oldest first.',
+    }),
+  },
+  strict,
+);
 const Author = Type.Object(
   { name: Type.String(), host: Type.String(), address: Nullable(Type.String()) },
   strict,
@@ -45,9 +56,13 @@ export const Outline = Type.Object(
     roster: Type.Object(
       {
         members: Type.Array(Type.Object(thing, strict), { description: 'Present and former members.' }),
-        services: Type.Array(Type.Object({ ...thing, plans: Type.Array(Plan) }, strict), {
-          description: 'The services of the period. Each plan lasts until the next one.',
-        }),
+        services: Type.Array(
+          Type.Object({ ...thing, plans: Type.Array(Plan), is_site_service: IsSiteService }, strict),
+          {
+            description: 'The services of the period. Each plan lasts until the next one.',
+          },
+        ),
+        sites: Type.Optional(Type.Array(Site, { description: 'The present sites. Since 1.11.' })),
       },
       strict,
     ),
