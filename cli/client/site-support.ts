@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { FEATURES, type Feature, supports } from '../../events/features.ts';
+import type { Answer } from '../answers.ts';
 import { Failure } from '../failure.ts';
 import type { Client } from './client.ts';
 
@@ -13,4 +14,10 @@ export async function requireSites(client: Client, feature: Feature = 'sites'): 
     EXIT.general,
     `the agent at ${client.endpoint().base} does not support ${FEATURES[feature].title}. Nothing was changed. Upgrade it to v${FEATURES[feature].since} or later, or use --url to ask another member.`,
   );
+}
+
+/** Undefined unless the sites are connected. An older agent has none, and a narrow credential sees none. */
+export async function connectedSites(client: Client): Promise<Answer<'GET /v1/sites'> | undefined> {
+  const { status, body } = await client.call('GET', '/v1/sites', { accept: [403, 404] });
+  return status === 200 && body.layout ? body : undefined;
 }

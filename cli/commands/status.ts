@@ -7,7 +7,8 @@ import { isPosition, utcText } from '../../events/time/moment.ts';
 import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
-import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
+import { indexRoster, type Roster, rosterOf, type SiteList } from '../../projections/verdict/roster.ts';
+import { siteStates } from '../../projections/verdict/site-states.ts';
 import type { Incident, Story } from '../../projections/verdict/story.ts';
 import { fateOf, listText } from '../../projections/verdict/story-text.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
@@ -15,11 +16,12 @@ import type { Status } from '../../src/api/schemas/questions.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
+import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, orRefusal, Refusal, usageFailure } from '../failure.ts';
-import { joinEntries, withHubs } from '../members/entry-states.ts';
-import type { HubReplies } from '../members/hubs.ts';
+import { type Checked, joinEntries, withHubs } from '../members/entry-states.ts';
+import { type HubReplies, throughHubsOf } from '../members/hubs.ts';
 import {
   askCluster,
   askMembers,
@@ -35,6 +37,7 @@ import { sizeText } from '../text/figures.ts';
 import { CONSEQUENCE_INDENT, type ListEntry, storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
 import { verdictLine, withoutReasons } from '../text/service-status.ts';
+import { siteTable, withJoinedOutages } from '../text/sites.ts';
 import { entry } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
 
@@ -96,15 +99,26 @@ const grouped = <T extends { readonly name: string }>(
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
 
-function peerSection({ peers }: Cluster): Section {
+function peerSection(peers: Cluster['peers']): Section {
   const others = peers.filter(({ is_local }) => !is_local);
   const entries = grouped(others, ['unreachable', 'pending', 'active'], ({ state }) => state);
   return { title: 'Peers', entries, more: 'peers list' };
 }
 
+/** Each service with the state at its entry. */
+function checkedServices({ cluster, services }: Report, hosts: Hosts): readonly Checked<BriefService>[] {
+  const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
+    if (answer === null) return { ...member, answer, error };
+    return answer.services instanceof Refusal
+      ? { ...member, answer: null, error: answer.services.message }
+      : { ...member, answer: answer.services, error: null };
+  });
+  return joinEntries(listed(services), replies, new Map(cluster.peers.map(({ id, name }) => [id, name])));
+}
+
 /** The incidents give the reasons, so a service's line repeats them only with `details`. */
 function serviceSection(
-  services: readonly BriefService[],
+  services: readonly Checked<BriefService>[],
   { peers }: Cluster,
   hosts: Hosts,
   { story, details, now }: View,
@@ -115,15 +129,8 @@ function serviceSection(
       .map((one) => [one.id, one]),
   );
   const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
-  const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
-    if (answer === null) return { ...member, answer, error };
-    const { services } = answer;
-    return services instanceof Refusal
-      ? { ...member, answer: null, error: services.message }
-      : { ...member, answer: services, error: null };
-  });
   const asked = new Set(hosts.map(({ peer_id }) => peer_id));
-  const entries = joinEntries(services, replies, new Map(peers.map((peer) => [peer.id, peer.name])))
+  const entries = services
     .map((one) => {
       const source = name(one.source_peer_id);
       const { verdict } = one;
@@ -249,18 +256,50 @@ function versionSection({ peers }: Cluster, hosts: Hosts): Section {
 const isRoutine = ({ actor, type }: Activity['changes'][number]): boolean =>
   actor.kind === 'system' && /^(peer|cluster|license|invitation)\./.test(type);
 
-function activitySections(
-  activity: Activity,
-  hosts: Hosts,
-  now: number,
-  isWhole: boolean,
-): readonly Section[] {
+const shortTime = (time: string, now: number): string => withoutDay(utcText(time), now).replace(' UTC', '');
+
+function changeSection(activity: Activity, now: number, isWhole: boolean): Section {
   const changes = isWhole
     ? activity.changes
     : activity.changes.filter((one) => !isRoutine(one)).slice(0, MAX_CHANGES);
-  const short = (time: string): string =>
-    utcText(time).replace(utcText(now).slice(0, 11), '').replace(' UTC', '');
-  const since = `since ${short(activity.since)} UTC`;
+  return {
+    title: `Changes since ${shortTime(activity.since, now)} UTC`,
+    entries: changes.map(
+      ({ time, actor_name, text, similar, reason, ...remarks }) =>
+        `${shortTime(time, now)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}${reasonSuffix(reason)}`,
+    ),
+    count: activity.change_count,
+    atLeast: !activity.all_counted,
+    more: isWhole ? 'events tail' : 'status --details',
+  };
+}
+
+/** One command to a site writes the events of several services, so its changes are told as in `history`. */
+async function commandSection(
+  client: Client,
+  { since }: Activity,
+  now: number,
+  isWhole: boolean,
+): Promise<Section | undefined> {
+  const query = { since, limit: isWhole ? undefined : MAX_CHANGES };
+  const outline = await orRefusal(client.get('/v1/history/outline', { query }));
+  if (outline instanceof Refusal) return undefined;
+  const { changes, has_older_changes } = outline;
+  return {
+    title: `Changes since ${shortTime(since, now)} UTC`,
+    entries: changes
+      .toReversed()
+      .map(
+        ({ time, author, text, more, reason }) =>
+          `${shortTime(time, now)} ${author.name}: ${text}${more === 0 ? '' : ` (+${more})`}${reasonSuffix(reason ?? undefined)}`,
+      ),
+    count: changes.length + Number(has_older_changes),
+    atLeast: has_older_changes,
+    more: 'history',
+  };
+}
+
+function driftSection({ since }: Activity, hosts: Hosts, now: number): Section {
   const [repairs, unread] = [[] as { time: string; text: string }[], [] as string[]];
   let count = 0;
   const silent = hosts.flatMap(({ name, answer }) => (answer === null ? name : []));
@@ -276,35 +315,33 @@ function activitySections(
     }
   }
   if (hosts.length > 1) repairs.sort((a, b) => b.time.localeCompare(a.time));
-  return [
-    {
-      title: `Changes ${since}`,
-      entries: changes.map(
-        ({ time, actor_name, text, similar, reason, ...remarks }) =>
-          `${short(time)} ${actor_name}: ${text}${similar === 0 ? '' : ` (and ${similar} similar)`}${remarksText(remarks)}${reasonSuffix(reason)}`,
-      ),
-      count: activity.change_count,
-      atLeast: !activity.all_counted,
-      more: isWhole ? 'events tail' : 'status --details',
-    },
-    {
-      title: `Drift repaired ${since}`,
-      entries: [...repairs.map(({ time, text }) => `${short(time)} ${text}`), ...unread],
-      count: count + unread.length,
-      more: hosts.length > 1 ? 'drift --all' : 'drift',
-    },
-  ];
+  return {
+    title: `Drift repaired since ${shortTime(since, now)} UTC`,
+    entries: [...repairs.map(({ time, text }) => `${shortTime(time, now)} ${text}`), ...unread],
+    count: count + unread.length,
+    more: hosts.length > 1 ? 'drift --all' : 'drift',
+  };
+}
+
+function problemSection({ story, details, now }: View): Section {
+  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, isPast: false });
+  const incidents = story.incidents.filter(({ severity }) => severity === 'critical');
+  return {
+    title: 'Problems',
+    entries: entriesOf(story),
+    urgent: entriesOf({ incidents, unrouted: [], missing: [] }).length,
+    more: 'status --details',
+  };
 }
 
 /** Urgent entries come first, and then the sections take turns at the lines of the screen. A pipe and `isWhole` get every entry. */
 function layOut(
-  head: string,
+  top: string,
   sections: readonly Section[],
   { output: { columns, style } }: Context,
   isWhole: boolean,
 ): string {
   const height = (text: string): number => text.split('\n').length;
-  const top = entry(head, columns, '');
   let free =
     columns === undefined || isWhole
       ? Number.POSITIVE_INFINITY
@@ -338,14 +375,13 @@ function layOut(
 }
 
 /**
- * @param host speaks to the host whose report this is, while `client` reaches every member
+ * @param host speaks to the host whose report this is
  * @param briefly a member's ID. The report then has only the services that enter there, so it does not grow with the cluster.
  */
 async function reportOf(
-  client: Client,
   host: Client,
   since: string | undefined,
-  hubs: HubReplies,
+  addHubs: (host: Client, rows: readonly BriefService[]) => Promise<readonly BriefService[]>,
   briefly?: string,
 ): Promise<Report> {
   const cluster = await host.get('/v1/cluster/status', { query: { brief: briefly && true } });
@@ -353,9 +389,7 @@ async function reportOf(
   if (briefly && cluster.peer_id !== briefly)
     throw new Failure(EXIT.general, 'the queried agent is too old to forward requests');
   const [services, activity] = await Promise.all([
-    orRefusal(
-      briefServices(host, { source_peer_id: briefly }).then((rows) => withHubs(client, host, rows, hubs)),
-    ),
+    orRefusal(briefServices(host, { source_peer_id: briefly }).then((rows) => addHubs(host, rows))),
     orRefusal(host.get('/v1/activity', { query: { since } })),
   ]);
   return { cluster, services, activity };
@@ -371,6 +405,31 @@ function asKnownHere(far: Report, own: Report): Report {
   });
   return { ...far, services };
 }
+
+async function askHosts(client: Client, list: SiteList | undefined, since: string | undefined, all: boolean) {
+  const hubs: HubReplies = new Map();
+  const addHubs = (host: Client, rows: readonly BriefService[]) =>
+    withHubs(client, host, rows, hubs, throughHubsOf(list, host === client));
+  const own = await reportOf(client, since, addHubs);
+  const { cluster, activity } = own;
+  const ask = async (far: Client, { peer_id, is_local }: Member): Promise<Report> => {
+    if (is_local) return own;
+    // A position belongs to this host's log.
+    const time = isPosition(since ?? '') && !(activity instanceof Refusal) ? activity.since : since;
+    return asKnownHere(await reportOf(far, time, addHubs, all ? undefined : peer_id), own);
+  };
+  const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
+  const hosts: Hosts = await (!all && speaksForCluster(client, cluster.peers)
+    ? askCluster(client, cluster.peers, ask, SILENT_THROUGH_MS)
+    : askMembers(client, members, ask));
+  return { own, hosts };
+}
+
+const atEntry = ({ entry: { state }, ...service }: Checked<BriefService>) => ({
+  ...service,
+  verdict: state ? service.verdict : undefined,
+  carried_by: state?.carried_by,
+});
 
 const asJson = (report: Report, incidents: readonly Incident[]): Immutable<Static<typeof Status>> => ({
   cluster: report.cluster,
@@ -394,59 +453,67 @@ export const status: Run = async (context, input) => {
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
   const client = await context.hostClient();
-  const hubs: HubReplies = new Map();
-  const own = await reportOf(client, client, since, hubs);
+  const list = await connectedSites(client);
+  const { own, hosts } = await askHosts(client, list, since, all);
   const { cluster, services, activity } = own;
-  const ask = async (far: Client, { peer_id, is_local }: Member): Promise<Report> => {
-    if (is_local) return own;
-    // A position belongs to this host's log.
-    const time = isPosition(since ?? '') && !(activity instanceof Refusal) ? activity.since : since;
-    return asKnownHere(await reportOf(client, far, time, hubs, all ? undefined : peer_id), own);
-  };
-  const members = membersAmong(cluster.peers).filter(({ is_local }) => all || is_local);
-  const hosts = await (!all && speaksForCluster(client, cluster.peers)
-    ? askCluster(client, cluster.peers, ask, SILENT_THROUGH_MS)
-    : askMembers(client, members, ask));
-  const roster = rosterOf(listed(services), cluster.peers);
+  const roster = rosterOf(listed(services), cluster.peers, list);
   const story = storyOf(evidenceIn(roster, hosts));
-  const now = context.clock.now();
-  const view = { story, details, now };
-  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, isPast: false });
+  const checked = checkedServices(own, hosts);
+  const sites =
+    list &&
+    siteStates({ ...list, peers: cluster.peers, services: checked.map(atEntry), incidents: story.incidents });
   /** The hosts whose paths and notes are shown. */
   const shown = hosts.filter(({ is_local }) => all || is_local);
   const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
     ...one,
     answer: one.answer && asJson(one.answer, problemsOf(roster, one)),
   }));
-  const host = cluster.peers.find(({ is_local }) => is_local);
-  await context.output.either({ ...answers[0]?.answer, story, ...(all && { members: answers }) }, () =>
-    layOut(
-      `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`,
-      [
-        {
-          title: 'Problems',
-          entries: entriesOf(story),
-          urgent: entriesOf({
-            incidents: story.incidents.filter(({ severity }) => severity === 'critical'),
-            unrouted: [],
-            missing: [],
-          }).length,
-          more: 'status --details',
-        },
-        ...(all ? [hostSection(roster, hosts), versionSection(cluster, hosts)] : [peerSection(cluster)]),
-        services instanceof Refusal
-          ? refused('Services', services)
-          : serviceSection(services, cluster, hosts, view),
-        ...noteSections(shown),
-        ...pathSections(shown, details),
-        ...outageSections(shown),
-        ...(activity instanceof Refusal
-          ? [refused('Changes and drift', activity)]
-          : activitySections(activity, hosts, now, details || since !== undefined)),
-      ],
-      context,
-      details,
-    ),
+
+  const { output, clock } = context;
+  const now = clock.now();
+  const isWhole = details || since !== undefined;
+  /** The peers and the services that make up the sites appear only on request. */
+  const isBySite = sites !== undefined && !details;
+  const { siteOf, isSiteService } = indexRoster(roster);
+  const view = { story: isBySite ? withJoinedOutages(story, sites) : story, details, now };
+  const commands =
+    isBySite && output.format === 'table' && !(activity instanceof Refusal)
+      ? await commandSection(client, activity, now, isWhole)
+      : undefined;
+  function screen(): string {
+    const host = cluster.peers.find(({ is_local }) => is_local);
+    const head = `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`;
+    const top = [entry(head, output.columns, ''), ...(sites ? [siteTable(sites, output, view)] : [])];
+    const parts = [
+      ...(all
+        ? [hostSection(roster, hosts), versionSection(cluster, hosts)]
+        : [peerSection(cluster.peers.filter(({ id }) => !isBySite || !siteOf(id)))]),
+      services instanceof Refusal
+        ? refused('Services', services)
+        : serviceSection(
+            checked.filter(({ id }) => !isBySite || !isSiteService(id)),
+            cluster,
+            hosts,
+            view,
+          ),
+    ];
+    // A site that gave no answer is among the problems.
+    const heard = hosts.filter(({ answer }) => !isBySite || answer !== null);
+    const sections = [
+      problemSection(view),
+      ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
+      ...noteSections(shown),
+      ...(isBySite && !all ? [] : pathSections(shown, details)),
+      ...outageSections(shown),
+      ...(activity instanceof Refusal
+        ? [refused('Changes and drift', activity)]
+        : [commands ?? changeSection(activity, now, isWhole), driftSection(activity, heard, now)]),
+    ];
+    return layOut(top.join('\n'), sections, context, details);
+  }
+  await output.either(
+    { ...answers[0]?.answer, story, ...(sites && { sites }), ...(all && { members: answers }) },
+    screen,
   );
   return !all || story.missing.length === 0 ? EXIT.success : EXIT.connection;
 };

@@ -11,9 +11,10 @@ import type { BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { peerNames } from '../client/resolve.ts';
+import { connectedSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
-import { askHubs, type HubReplies, NOW } from './hubs.ts';
+import { askHubsNow, type HubReplies, throughHubsOf } from './hubs.ts';
 import { askMembers, noteSilent, type Reply } from './members.ts';
 
 export type Checked<Row> = Omit<Row, 'verdict'> &
@@ -60,15 +61,18 @@ export function joinEntries<Row extends BriefService>(
   });
 }
 
-/** Adds the faults at hubs to the verdicts that a host gave. `host` speaks to that host. */
+/**
+ * Adds the faults at hubs to the verdicts that a host gave. `host` speaks to that host.
+ * @param only see `askHubsNow`
+ */
 export async function withHubs<Row extends BriefService>(
   client: Client,
   host: Client,
   rows: readonly Row[],
   known: HubReplies,
+  only?: (row: Row) => boolean,
 ): Promise<readonly Row[]> {
-  if (!rows.some(({ verdict }) => verdict?.exits)) return rows;
-  const hubs = await askHubs(client, host, NOW, [], known);
+  const hubs = await askHubsNow(client, host, rows, known, only);
   return rows.map((row) =>
     row.verdict?.exits ? { ...row, verdict: throughHubs(row.verdict, row.id, hubs) } : row,
   );
@@ -81,7 +85,8 @@ export async function askEntries<Row extends BriefService>(
   rows: readonly Row[],
 ): Promise<{ readonly rows: readonly Checked<Row>[]; readonly names: ReadonlyMap<string, string> }> {
   if (rows.length === 0) return { rows: [], names: new Map() };
-  const [names, asked] = await Promise.all([
+  const [sites, names, asked] = await Promise.all([
+    context.output.format === 'table' ? connectedSites(client) : undefined,
     peerNames(client),
     client.get('/v1/cluster/identity').catch((error: unknown) => {
       if (!(error instanceof Failure)) throw error;
@@ -93,11 +98,19 @@ export async function askEntries<Row extends BriefService>(
     is_local: peer_id === asked?.peer_id,
   }));
   const hubs: HubReplies = new Map();
+  // In a table, a site that is down shows only on the services to that site.
+  const only = throughHubsOf(sites, false);
   const replies = await askMembers<readonly BriefService[]>(
     client,
     entries,
     async (far, { peer_id, is_local }) =>
-      withHubs(client, far, is_local ? rows : await briefServices(far, { source_peer_id: peer_id }), hubs),
+      withHubs(
+        client,
+        far,
+        is_local ? rows : await briefServices(far, { source_peer_id: peer_id }),
+        hubs,
+        only,
+      ),
   );
   noteSilent(context, replies, 'the state of the services that enter at');
   return { rows: joinEntries(rows, replies, names), names };

@@ -4,7 +4,8 @@ import { EXIT } from '../../events/errors.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition } from '../../events/time/moment.ts';
 import { atHubs, atSilentHubs, transitsUsed, wasUsed } from '../../projections/verdict/hubs.ts';
-import type { Answer, ItemOf } from '../answers.ts';
+import { type SiteList, siteServiceIds } from '../../projections/verdict/roster.ts';
+import type { Answer, BriefService, ItemOf } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { askMembers, type Member, type Reply } from './members.ts';
@@ -24,6 +25,9 @@ export interface AtHubs {
 
 /** By hub: its reply to one query. All entries share it, so that a hub is asked once. */
 export type HubReplies = Map<string, Promise<readonly Reply<Hubs>[]>>;
+
+/** Services whose hubs are asked at a time. */
+const AT_ONCE = 8;
 
 export const NO_HUBS: AtHubs = { periods: [], unknown: [], transits: [] };
 export const NOW = { since: 'now', until: 'now' } as const;
@@ -86,4 +90,41 @@ export async function askHubs(
         ) ?? [],
     ),
   };
+}
+
+/**
+ * The present faults at the hubs of the services that enter at a host.
+ * @param only selects services, which are then asked for one by one. With sites, the reply for all has a row for each pair of sites.
+ */
+export async function askHubsNow<Row extends BriefService>(
+  client: Client,
+  entry: Client,
+  rows: readonly Row[],
+  known?: HubReplies,
+  only?: (row: Row) => boolean,
+): Promise<AtHubs> {
+  const running = rows.filter((row) => row.verdict?.exits && (only?.(row) ?? true));
+  if (only === undefined) return running.length === 0 ? NO_HUBS : askHubs(client, entry, NOW, [], known);
+  const all: AtHubs[] = [];
+  const ask = ({ id }: Row) => askHubs(client, entry, { ...NOW, service_id: id });
+  for (let at = 0; at < running.length; at += AT_ONCE)
+    all.push(...(await Promise.all(running.slice(at, at + AT_ONCE).map(ask))));
+  return {
+    periods: all.flatMap(({ periods }) => periods),
+    unknown: all.flatMap(({ unknown }) => unknown),
+    transits: all.flatMap(({ transits }) => transits),
+  };
+}
+
+/**
+ * Selects the services whose hubs are worth asking: those of the operator, and those that reach their branch only on a fallback.
+ * @param toAllSites also a branch's service to the hub, which has a fault for every site that is down
+ */
+export function throughHubsOf(list: SiteList | undefined, toAllSites: boolean) {
+  if (list === undefined) return undefined;
+  const links = siteServiceIds(list);
+  const hub = list.sites.find(({ is_hub }) => is_hub)?.gateways ?? [];
+  return ({ id, target_peer_id, verdict }: BriefService): boolean =>
+    !links.has(id) ||
+    (hub.some((one) => one.id === target_peer_id) ? toAllSites : Boolean(verdict?.exits?.fallback));
 }

@@ -11,6 +11,7 @@ import { ConditionAbout, Incidents, Story } from './incidents.ts';
 import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
+import { SiteStates } from './site-states.ts';
 import { Verdict } from './verdict.ts';
 
 const Count = Type.Integer({ minimum: 0, description: 'The total number. The list may be shorter.' });
@@ -325,6 +326,7 @@ export const Status = Type.Object(
     cluster: ClusterStatus,
     services: Nullable(Type.Array(ServiceBrief)),
     activity: Nullable(Activity),
+    sites: SiteStates,
     incidents: Incidents,
     story: Story,
   },

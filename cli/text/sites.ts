@@ -1,0 +1,125 @@
+/** The sites in `status` and `doctor`. */
+import { groupBy } from '../../events/group-by.ts';
+import { worst } from '../../projections/verdict/incidents.ts';
+import { SITE_STATES, type SiteState } from '../../projections/verdict/site-states.ts';
+import type { ClusterIncident, Story } from '../../projections/verdict/story.ts';
+import { listText, namedServices } from '../../projections/verdict/story-text.ts';
+import type { Column, Output } from '../output/output.ts';
+import { millisecondsText, rateText } from './figures.ts';
+import { entry } from './story.ts';
+
+const ROLES = { hub: ' (hub)', standby_hub: ' (standby)', branch: '' } as const;
+/** More lost sites than this are one line among the problems. */
+const MAX_OUTAGES = 3;
+const MAX_ROWS = 8;
+
+const isConnected = ({ state }: SiteState): boolean => state === 'connected' || state === 'degraded';
+
+/** `38 of 40 sites are connected.` */
+export function connectedText(sites: readonly SiteState[]): string {
+  const count = sites.filter(isConnected).length;
+  if (count === sites.length)
+    return count === 1 ? 'The only site is connected.' : `All ${count} sites are connected.`;
+  return `${count} of ${sites.length} sites ${count === 1 ? 'is' : 'are'} connected.`;
+}
+
+/** The worst first, and the sites that work in their given order. */
+export const illFirst = (sites: readonly SiteState[]): readonly SiteState[] =>
+  sites.toSorted((a, b) => SITE_STATES.indexOf(a.state) - SITE_STATES.indexOf(b.state));
+
+/** One line for each state that is not `connected`: `oslo and rome: down`. */
+export function illLines(sites: readonly SiteState[], maxNames: number): readonly string[] {
+  const ill = illFirst(sites).filter(({ state }) => state !== 'connected');
+  return [...groupBy(ill, ({ text }) => text)].map(([text, all]) => {
+    const names = all.map(({ name }) => name);
+    return `${listText(names, maxNames)}: ${text}`;
+  });
+}
+
+/** `147 down, 40 connected`. */
+const countsText = (sites: readonly SiteState[]): string =>
+  [...groupBy(sites, ({ state }) => state)]
+    .map(([state, all]) => `${all.length} ${state.replace('_', ' ')}`)
+    .join(', ');
+
+function siteColumns(sites: readonly SiteState[], now: number): readonly Column<SiteState>[] {
+  const gateway: Column<SiteState> = {
+    title: 'ACTIVE',
+    dispensable: 3,
+    value: ({ gateways }) =>
+      (gateways.length > 1 && gateways.find(({ is_active }) => is_active)?.name) || '-',
+  };
+  return [
+    { title: 'SITE', value: ({ name, role }) => name + ROLES[role] },
+    {
+      title: 'STATE',
+      value: ({ text, since }) =>
+        since === null ? text : `${text} for ${millisecondsText(Math.max(1_000, now - Date.parse(since)))}`,
+      paint: (text, style) =>
+        text === 'connected' ? style.green(text) : / for /.test(text) ? style.red(text) : style.yellow(text),
+    },
+    ...(sites.some(({ gateways }) => gateways.length > 1) ? [gateway] : []),
+    { title: 'PATH', value: ({ path }) => path ?? '-', shrinkTo: 16 },
+    { title: 'RTT', align: 'right', dispensable: 1, value: ({ rtt_ms }) => millisecondsText(rtt_ms) },
+    {
+      title: 'TRAFFIC',
+      align: 'right',
+      dispensable: 2,
+      value: ({ bits_per_second: rate }) => (rate === null ? '-' : rateText(rate)),
+    },
+  ];
+}
+
+/** A pipe gets every site that has a problem. The last line counts the rest. */
+export function siteTable(
+  sites: readonly SiteState[],
+  output: Output,
+  { details, now }: { readonly details: boolean; readonly now: number },
+): string {
+  const all = illFirst(sites);
+  const ill = all.filter(({ state }) => state !== 'connected').length;
+  const count = details ? all.length : Math.max(MAX_ROWS, output.columns === undefined ? ill : 0);
+  const [shown, rest] = [all.slice(0, count), all.slice(count)];
+  const more = `${rest.length} more in 'arctic status --details': ${countsText(rest)}`;
+  return [
+    connectedText(sites),
+    output.renderTable(shown, siteColumns(shown, now)).trimEnd(),
+    ...(rest.length === 0 ? [] : [output.style.dim(entry(more, output.columns, ''))]),
+  ].join('\n');
+}
+
+/**
+ * The outages of sites as the table has them, unless they affect a service of the operator. Many become one incident. A branch knows
+ * only that its hub has no link to a site, and says that the site is down.
+ */
+export function withJoinedOutages(story: Story, sites: readonly SiteState[]): Story {
+  const down = sites.filter(({ state, text }) => state === 'down' && ['down', 'unreachable'].includes(text));
+  const siteOf = new Map(down.flatMap((site) => site.gateways.map(({ id }) => [id, site])));
+  const lostIn = ({ site_ids }: ClusterIncident) => site_ids.flatMap((id) => siteOf.get(id) ?? []);
+  const isOutage = (one: ClusterIncident): boolean =>
+    ['peer-unreachable', 'exit_down'].includes(one.cause) &&
+    lostIn(one).length > 0 &&
+    namedServices(one.cause, one.services).length === 0;
+  const outages = story.incidents.filter(isOutage);
+  const others = story.incidents.filter((one) => !isOutage(one));
+  const [first] = outages;
+  if (first === undefined || outages.length <= MAX_OUTAGES) {
+    const told = outages.map((one) => {
+      const [site] = lostIn(one);
+      return one.cause === 'exit_down'
+        ? { ...one, summary: `${site?.name} is ${site?.text}`, detail: null }
+        : one;
+    });
+    return { ...story, incidents: [...told, ...others] };
+  }
+  const names = [...new Set(outages.flatMap(lostIn))].map(({ name }) => name);
+  const joined = {
+    ...first,
+    severity: worst(outages.map(({ severity }) => severity)),
+    from: null,
+    summary: `${names.length} sites are ${lostIn(first)[0]?.text}`,
+    detail: listText(names, 4),
+    services: [],
+  };
+  return { ...story, incidents: [joined, ...others] };
+}

@@ -1,0 +1,193 @@
+/** The present state of each site, as one host knows it. `status`, `doctor`, the metrics and the console print it. Pure. */
+import { problemOf } from '../../events/problems.ts';
+import { isPartial } from '../../events/time/period.ts';
+import type { Fault } from '../../events/verdict.ts';
+import {
+  type Gateway,
+  indexSites,
+  type JudgedLink,
+  type Site,
+  type SiteIndex,
+  type SiteInput,
+  type SiteLink,
+} from './site-index.ts';
+import { listText } from './story-text.ts';
+import { statusOf, statusText } from './words.ts';
+
+export type { SiteInput, SiteLink };
+
+/** The worst first. `no_hub`: the site works, but every hub is down. `unknown`: this host has no word of it. */
+export const SITE_STATES = [
+  'down',
+  'no_gateway',
+  'not_connected',
+  'degraded',
+  'no_hub',
+  'unknown',
+  'connected',
+] as const;
+
+export interface SiteState {
+  readonly id: string;
+  readonly name: string;
+  readonly role: 'hub' | 'standby_hub' | 'branch';
+  readonly state: (typeof SITE_STATES)[number];
+  /** The state in a few words, such as `on standby uplink`. */
+  readonly text: string;
+  /** Of the state `down`. */
+  readonly since: string | null;
+  /** `is_up` is null if this host cannot tell. */
+  readonly gateways: readonly (Gateway & { readonly is_up: boolean | null })[];
+  /** `through hq` or `direct`: how the site reaches the others, or else how this host reaches it. */
+  readonly path: string | null;
+  readonly rtt_ms: number | null;
+  /** Of the links that have an end at the site, as far as their entries have answered. */
+  readonly bits_per_second: number | null;
+  /** Those that begin at the site. */
+  readonly links: readonly SiteLink[];
+}
+
+type Health = Pick<SiteState, 'state' | 'text' | 'since'>;
+
+const health = (
+  state: Health['state'],
+  text = state.replace('_', ' '),
+  since: string | null = null,
+): Health => ({ state, text, since });
+const isOutage = ({ cause, protocols }: Fault): boolean => cause === 'exit_down' && protocols === 'all';
+const isOnFallback = ({ exit_id, to_id }: SiteLink): boolean => exit_id !== null && exit_id !== to_id;
+const ownFault = ({ faults }: JudgedLink) =>
+  faults.find((one) => !one.hub && !isPartial(one) && one.cause !== 'agent_starting');
+
+/** Undefined while the gateway in use is up. */
+function ofLostGateways(site: Site, inUse: Gateway, index: SiteIndex): Health | undefined {
+  const lost = site.gateways.filter((one) => index.isUp(one) === false);
+  if (!lost.includes(inUse)) return undefined;
+  const began = index.incidentsAt(site.id).find(({ cause }) => problemOf(cause).fault === 'outage')?.from;
+  const since = began ?? index.atHub(site.id).find(isOutage)?.since ?? index.peerOf(inUse)?.last_seen_at;
+  if (lost.length < site.gateways.length) return health('down', 'active gateway down', since);
+  // This host may have lost its own uplink.
+  return health('down', index.reachesNobody ? 'unreachable' : 'down', since);
+}
+
+/** A branch has no link with another branch, so it takes the word of its hub. */
+function byHub({ id }: Site, gateway: Gateway, { ownLink, atHub, isUp }: SiteIndex): Health | undefined {
+  const outage = atHub(id).find(isOutage);
+  if (outage) return health('down', 'down', outage.since);
+  const isSilent = !ownLink?.exit_id || atHub(id).some(({ cause }) => cause === 'hub_silent');
+  return isSilent && isUp(gateway) === null ? health('unknown') : undefined;
+}
+
+/** The fault of a link with a hub belongs to the branch. A link with a lost site says nothing about this one. */
+function ofLinks({ id }: Site, { hubs, from, to, isLost, nameOf }: SiteIndex): Health | undefined {
+  const [hub] = hubs;
+  const rank = (site: string): number => (hubs.includes(site) ? hubs.indexOf(site) : hubs.length);
+  const [worst] = [...from(id), ...to(id)]
+    .map((link) => ({ link, far: link.from_id === id ? link.to_id : link.from_id, fault: ownFault(link) }))
+    .filter(({ link, far, fault }) => (fault || isOnFallback(link)) && rank(far) <= rank(id) && !isLost(far))
+    .sort((a, b) => rank(a.far) - rank(b.far) || Number(!a.fault) - Number(!b.fault));
+  if (worst === undefined) return undefined;
+  const { far, fault } = worst;
+  if (fault && !isOutage(fault))
+    return health('degraded', statusText(statusOf({ faults: [fault], exits: null, waits_for: null })));
+  const text = `no link to ${nameOf(far)}`;
+  return fault && far === hub && !hubs.includes(id)
+    ? health('down', text, fault.since)
+    : health('degraded', text);
+}
+
+/** The site has lost a gateway or an uplink that it can do without. */
+function ofSpares({ gateways }: Site, inUse: Gateway, { isUp, peerOf }: SiteIndex): Health | undefined {
+  const lost = gateways.find((one) => isUp(one) === false);
+  if (lost) return health('degraded', `gateway ${lost.name} down`);
+  const uplinks = peerOf(inUse)?.uplink_states ?? [];
+  if (uplinks.some(({ standby, state }) => standby && state === 'carrying'))
+    return health('degraded', 'on standby uplink');
+  const dead = uplinks.find(({ state }) => state === 'down');
+  return dead && health('degraded', `uplink ${dead.name} down`);
+}
+
+function healthOf(site: Site, index: SiteIndex): Health {
+  const { hubs, isUp, isLost, peerOf } = index;
+  const gateway = index.inUse(site);
+  if (gateway === undefined) return health('no_gateway');
+  if (site.state === 'not_connected') return health('not_connected');
+  const isUnrelated = peerOf(gateway)?.unrelated;
+  if (isUp(gateway) === null && !isUnrelated) return health('unknown', 'connecting');
+  return (
+    ofLostGateways(site, gateway, index) ??
+    (isUnrelated ? byHub(site, gateway, index) : undefined) ??
+    (hubs.every(isLost) ? health('no_hub') : undefined) ??
+    ofLinks(site, index) ??
+    ofSpares(site, gateway, index) ??
+    health('connected')
+  );
+}
+
+/** The way of a branch's traffic to the branches with which it has a direct link. */
+function directWays(id: string, { hubs, from, isLost, nameOf }: SiteIndex): readonly string[] {
+  const links = from(id).filter(({ to_id, exit_id }) => exit_id && to_id !== hubs[0] && !isLost(to_id));
+  const way = (words: string, all: readonly SiteLink[]) =>
+    all.length === 0
+      ? []
+      : [
+          `${words} ${listText(
+            all.map(({ to_id }) => nameOf(to_id)),
+            2,
+          )}`,
+        ];
+  return [
+    ...way('also to', links.filter(isOnFallback)),
+    ...way(
+      'direct to',
+      links.filter((one) => !isOnFallback(one)),
+    ),
+  ];
+}
+
+/** The path follows from the exits in use. Without the site's own answer, it is that of this host's traffic to the site. */
+function pathOf({ id }: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_ms'> {
+  const { hubs, own, ownLink, from, to, nameOf } = index;
+  const toHub = from(id).find(({ to_id }) => to_id === hubs[0]);
+  if (toHub?.exit_id && !hubs.includes(id))
+    return {
+      path: [`through ${nameOf(toHub.exit_id)}`, ...directWays(id, index)].join(', '),
+      rtt_ms: toHub.rtt_ms,
+    };
+  const link = to(id).find(({ from_id }) => from_id === own?.id) ?? ownLink;
+  if (!link?.exit_id || id === own?.id) return { path: null, rtt_ms: null };
+  return link.exit_id === id
+    ? { path: 'direct', rtt_ms: link.rtt_ms }
+    : { path: `through ${nameOf(link.exit_id)}`, rtt_ms: null };
+}
+
+function stateOf(site: Site, index: SiteIndex): SiteState {
+  const { id, name, gateways } = site;
+  const { hubs, from, to, isUp } = index;
+  const found = healthOf(site, index);
+  const isDown = found.state === 'down';
+  const measured = isDown ? [] : [...from(id), ...to(id)];
+  return {
+    id,
+    name,
+    role: site.is_hub ? 'hub' : hubs.includes(id) ? 'standby_hub' : 'branch',
+    ...found,
+    gateways: gateways.map((one) => ({
+      id: one.id,
+      name: one.name,
+      is_active: one.is_active,
+      is_up: isUp(one),
+    })),
+    ...(isDown ? { path: null, rtt_ms: null } : pathOf(site, index)),
+    bits_per_second:
+      measured.length === 0 ? null : measured.reduce((sum, one) => sum + one.bits_per_second, 0),
+    links: from(id).map(({ faults: _, ...link }) => link),
+  };
+}
+
+/** The hubs first, then in the order of the input. */
+export function siteStates(input: SiteInput): readonly SiteState[] {
+  const index = indexSites(input);
+  const hubs = index.hubs.flatMap((id) => input.sites.filter((one) => one.id === id));
+  return [...new Set([...hubs, ...input.sites])].map((site) => stateOf(site, index));
+}
