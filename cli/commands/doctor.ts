@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import { asRoot, remedyText } from '../../events/remedy.ts';
+import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
@@ -12,6 +13,7 @@ import type { Run } from '../command.ts';
 import { type AgentSettings, readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { type Asked, askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
+import { bySite } from '../doctor/by-site.ts';
 import { firewallFacts } from '../doctor/firewall-facts.ts';
 import {
   clockSynchronised,
@@ -181,9 +183,16 @@ export async function examine(
   const api = ports?.find(({ setting }) => setting === 'API_PORT')?.port ?? 8080;
   facts = { ...facts, ...(await firewallFacts(client, facts, { ...peerPorts, api }, gaps)) };
   facts = { ...facts, ...(await placementFacts(client, facts, gaps)) };
-  facts = { ...facts, ...(await wayBackFacts(client, facts, gaps)) };
+  const siteGaps: string[] = [];
+  const { isSiteService } = indexRoster(asked?.roster ?? rosterOf([], []));
+  facts = { ...facts, ...(await wayBackFacts(client, facts, (id) => (isSiteService(id) ? siteGaps : gaps))) };
   const farHost = facts.ownRole?.name ?? (options.forwarded ? 'that peer' : new URL(url).hostname);
-  return { ...report(facts, asked?.reported ?? [], gaps, asked?.roster), ...(elsewhere && { farHost }) };
+  return {
+    ...report(facts, asked?.reported ?? [], [...new Set([...gaps, ...siteGaps])], asked?.roster),
+    sites: asked?.sites,
+    siteGaps,
+    ...(elsewhere && { farHost }),
+  };
 }
 
 /** The report as machines read it. */
@@ -219,12 +228,14 @@ export const doctor: Run = async (context, input) => {
     });
   const areas = found.areas.map((area) => ({ ...area, findings: fitted(area.findings) }));
   const result = { ...found, areas, findings: fitted(found.findings) };
+  const details = input.flag('details');
+  const isBySite = found.sites !== undefined && !details;
   await context.output.either(reportResource(result), () =>
     renderReport(
-      result,
+      isBySite ? bySite(result) : result,
       context.output.style,
       context.output.width,
-      context.terminal.stdoutIsTerminal ? MOST_ALIKE : undefined,
+      !details && (isBySite || context.terminal.stdoutIsTerminal) ? MOST_ALIKE : undefined,
     ),
   );
   return result.status === 'critical' ? EXIT.general : EXIT.success;

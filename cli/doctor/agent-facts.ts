@@ -4,20 +4,24 @@ import { readPeerReason } from '../../events/reasons/older.ts';
 import { stepsOf } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
+import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
+import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
 import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
 import { ownRoleOf } from '../../src/health/advice.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
+import { gatewayFacts } from '../../src/health/gateways.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
+import { connectedSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
 import { toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
-import { askHubs, NOW } from '../members/hubs.ts';
+import { askHubsNow, NO_HUBS, throughHubsOf } from '../members/hubs.ts';
 import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 import { keepingExitsOf } from './way-back.ts';
@@ -29,6 +33,7 @@ export interface Asked {
   /** Conditions the agent itself reports, for those the facts here do not cover. */
   readonly reported: readonly Finding[];
   readonly roster?: Roster;
+  readonly sites?: readonly SiteState[] | undefined;
 }
 
 /** Whether the agent answers at all: /livez, then /readyz. */
@@ -64,15 +69,18 @@ export async function askAgent(
   const ask = <Path extends string>(what: string, path: Path) => client.get(path).catch(gap(what));
   const status = await ask('peers, clock and lock', '/v1/cluster/status');
   if (status === undefined) return { facts: { agent }, gaps, reported: [] };
-  const [license, services, reconcilers, drift] = await Promise.all([
+  const [list, license, services, reconcilers, drift] = await Promise.all([
+    connectedSites(client).catch(gap('sites')),
     ask('license', '/v1/license'),
     briefServices(client).catch(gap('services')),
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
   ]);
   const hubs = services?.some(({ verdict }) => verdict?.exits)
-    ? await askHubs(client, client, NOW).catch(gap('hubs'))
+    ? await askHubsNow(client, client, services, undefined, throughHubsOf(list, true)).catch(gap('hubs'))
     : undefined;
+  const toSites = new Set(list?.sites.flatMap((site) => site.services.map(({ name }) => name)));
+  const siteOf = gatewayFacts(list?.sites ?? []);
   gaps.push(...new Set(hubs?.unknown.map(({ entry, detail }) => `the hub ${entry}: ${detail}`)));
   const self = textOf(status, 'peer_id');
   // One that is set aside waits for a node of the license, not for a handshake; the agent reports it.
@@ -126,6 +134,7 @@ export async function askAgent(
     (row, at): PeerFacts => ({
       id: show(row, 'id'),
       name: show(row, 'name'),
+      site: siteOf.get(row.id),
       address: show(row, 'address'),
       scheme: schemeOf(row.endpoints),
       isBehindNat: isBehindNat(row),
@@ -167,6 +176,7 @@ export async function askAgent(
         id: one.service_id,
         name: one.service,
         fault: faultOfPeriod(one),
+        isOfFarSite: toSites.has(one.hub?.service ?? '') && !one.counted && one.traffic !== 'direct',
       })),
     }),
     lock: lock
@@ -229,7 +239,19 @@ export async function askAgent(
     facts,
     gaps,
     reported: status.conditions.map(asFinding),
-    roster: rosterOf(services ?? [], status.peers),
+    roster: rosterOf(services ?? [], status.peers, list),
+    sites:
+      list &&
+      siteStates({
+        ...{ ...list, peers: status.peers },
+        services: (services ?? []).map((row) => ({
+          ...row,
+          verdict:
+            row.source_peer_id === self
+              ? throughHubs(verdictIn(row, true), row.id, hubs ?? NO_HUBS)
+              : undefined,
+        })),
+      }),
   };
 }
 

@@ -10,7 +10,7 @@ import { isRow, textOf } from '../fields.ts';
 
 const PATIENCE_MS = 3_000;
 /** Peers asked at a time. */
-const WIDTH = 16;
+const WIDTH = 64;
 const API_FAULTS: Readonly<Record<string, PeerReasonCode>> = {
   ECONNREFUSED: 'refused',
   ETIMEDOUT: 'timeout',

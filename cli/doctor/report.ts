@@ -1,7 +1,8 @@
 import { groupBy } from '../../events/group-by.ts';
-import { evidenceOf } from '../../projections/verdict/evidence.ts';
-import { lostPeersIn } from '../../projections/verdict/incidents.ts';
+import { worst } from '../../projections/verdict/incidents.ts';
+import { traceFindings } from '../../projections/verdict/lost-sites.ts';
 import { rosterOf } from '../../projections/verdict/roster.ts';
+import type { SiteState } from '../../projections/verdict/site-states.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import type { Area, Finding } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
@@ -33,13 +34,17 @@ const AREAS: readonly Area[] = [
   'drift',
 ];
 
-interface Traced extends Finding {
+export interface Traced extends Finding {
   /** The unreachable peer that explains it. */
   readonly lostPeer?: string | undefined;
+  readonly isOfLostSite?: boolean;
 }
 
 export interface AreaReport {
-  readonly area: Area;
+  /** Only the text has `sites`. */
+  readonly area: Area | 'sites';
+  /** Lines about the whole area. */
+  readonly lead?: readonly string[];
   readonly state: 'ok' | 'info' | 'warning' | 'critical' | 'not checked';
   readonly findings: readonly Traced[];
 }
@@ -51,7 +56,13 @@ export interface Report {
   readonly gaps: readonly string[];
   /** The host that was examined, unless it is this one. */
   readonly farHost?: string;
+  readonly sites?: readonly SiteState[] | undefined;
+  /** The `gaps` in the return routes of the services between the sites. */
+  readonly siteGaps?: readonly string[];
 }
+
+export const stateOf = (findings: readonly Finding[], otherwise: AreaReport['state']): AreaReport['state'] =>
+  findings.length > 0 ? worst(findings.map(({ severity }) => severity)) : otherwise;
 
 /** Judges the facts; what the agent reports about itself fills in what could not be judged from here. */
 export function report(
@@ -65,21 +76,12 @@ export function report(
     ...own.map((one) => ({ about: null, ...one })),
     ...reported.filter(({ code }) => !judged.has(code)),
   ];
-  const conditions = all.map((one) => ({ ...one, subject: one.subject ?? null }));
-  const lost = lostPeersIn(evidenceOf(roster, [['', { conditions }]]));
-  const findings = all.map((one, at) => ({ ...one, lostPeer: lost[at] }));
+  const findings = traceFindings(all, roster);
   const areas = AREAS.map((area): AreaReport => {
     const here = findings.filter((one) => one.area === area);
     const codes = CONDITIONS.filter((one) => one.area === area).map(({ code }) => code);
     const known = codes.some((code) => judged.has(code)) && !codes.some((code) => implied.has(code));
-    const worst = here[0]?.severity;
-    const severities = here.map(({ severity }) => severity);
-    const state = severities.includes('critical')
-      ? 'critical'
-      : severities.includes('warning')
-        ? 'warning'
-        : (worst ?? (known ? 'ok' : 'not checked'));
-    return { area, state, findings: here };
+    return { area, state: stateOf(here, known ? 'ok' : 'not checked'), findings: here };
   });
   const severities = findings.map(({ severity }) => severity);
   return {
@@ -116,6 +118,7 @@ function findingLines(
   all: readonly Traced[],
   most: number,
   width: number,
+  showAll: string,
 ): readonly string[] {
   const folded = (text: string) => fold(printable(text), width, INDENT);
   return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
@@ -131,9 +134,7 @@ function findingLines(
         stepLines(steps, width, INDENT),
       ]);
     const more = alike.length - most;
-    return more > 0
-      ? [...lines, folded(`And ${more} more of this kind; 'arctic doctor | less' shows all.`)]
-      : lines;
+    return more > 0 ? [...lines, folded(`And ${more} more of this kind; '${showAll}' shows all.`)] : lines;
   });
 }
 
@@ -150,16 +151,22 @@ export function renderReport(
     if (state === 'warning') return style.yellow('WARNING');
     return state === 'info' ? 'ok' : style.dim('not checked');
   };
-  const lines = areas.flatMap(({ area, state, findings: here }) => [
-    `${area.padEnd(14)}${paint(state)}`,
+  const showAll = `arctic doctor ${areas.some(({ area }) => area === 'sites') ? '--details' : '| less'}`;
+  // Another site's outage is no problem of this host, so it is neither ok nor a warning.
+  const isNote = ({ area, state }: Pick<AreaReport, 'area' | 'state'>) =>
+    area === 'sites' && state === 'info';
+  const lines = areas.flatMap(({ area, state, lead = [], findings: here }) => [
+    `${area.padEnd(14)}${isNote({ area, state }) ? 'note' : paint(state)}`,
+    ...lead.map((line) => fold(printable(line), width, INDENT)),
     ...(area !== 'peers' && here.some(({ lostPeer }) => lostPeer)
       ? [`${INDENT}See peer-unreachable above.`]
       : []),
     ...findingLines(
       here.filter(({ lostPeer }) => !lostPeer),
       findings,
-      mostAlike,
+      area === 'sites' && here.length > mostAlike ? 1 : mostAlike,
       width,
+      showAll,
     ),
   ]);
   const count = (severity: Finding['severity']) =>
@@ -167,7 +174,7 @@ export function renderReport(
   const plural = (n: number, word: string) => `${n} ${word}${n === 1 ? '' : 's'}`;
   const summary =
     count('critical') + count('warning') === 0
-      ? 'No problems found.'
+      ? `No problems found${areas.some(isNote) ? ' on this host' : ''}.`
       : `${count('critical')} critical, ${plural(count('warning'), 'warning')}. The manual explains each code in conditions.md.`;
   return [
     ...lines,

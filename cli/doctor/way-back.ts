@@ -33,18 +33,19 @@ export async function askWaysBack(
   return (await Promise.all(answers)).flat();
 }
 
+/** @param gapsOf the list for the unanswered checks of a service */
 export async function wayBackFacts(
   client: Client,
   { services }: Facts,
-  gaps: string[],
+  gapsOf: (service: string) => string[],
 ): Promise<Partial<Facts>> {
   if (services === undefined) return {};
   const keeping = services.filter(({ keepingExits }) => keepingExits?.length);
-  if (keeping.length > MAX_SERVICES)
+  for (const gaps of new Set(keeping.slice(MAX_SERVICES).map(({ id }) => gapsOf(id))))
     gaps.push(`return routes: only the first ${MAX_SERVICES} services were checked`);
   const answers = keeping
     .slice(0, MAX_SERVICES)
-    .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gaps));
+    .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gapsOf(one.id)));
   return { waysBack: (await Promise.all(answers)).flat() };
 }
 

@@ -49,6 +49,11 @@ export const DOCTOR: Group = {
         'exit code is 1 if there is a critical problem, and 0 otherwise.',
       flags: [
         { name: 'full', type: 'boolean', summary: 'Verify every event of the log, not only the newest.' },
+        {
+          name: 'details',
+          type: 'boolean',
+          summary: 'Show every finding, also for the peers and services that make up a site.',
+        },
       ],
       examples: [
         { line: 'arctic doctor', says: 'run all checks' },

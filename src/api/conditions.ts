@@ -28,13 +28,14 @@ import type {
   UntrustedLicenseFacts,
   UplinkFacts,
 } from '../health/facts.ts';
+import { gatewayFacts } from '../health/gateways.ts';
 import { accessFacts } from './access-facts.ts';
 import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';
 import { keptSourceFaults } from './kept-sources.ts';
 import { localNetworkFacts } from './local-network-facts.ts';
 import { ownAddressFacts } from './own-address.ts';
-import { licenseResource, peerStatus } from './resources.ts';
+import { gatewaysOf, licenseResource, peerStatus } from './resources.ts';
 import { routeGapsAt } from './route-gaps.ts';
 import { siteFactsAt } from './site-facts.ts';
 import { deviationFacts } from './traffic/deviations.ts';
@@ -136,6 +137,11 @@ export function factsOf(context: ApiContext): Facts {
       ),
     ],
   });
+  const siteOf = gatewayFacts(
+    views.sites().layout
+      ? views.sites().all.map((site) => ({ name: site.name, gateways: gatewaysOf(context, site) }))
+      : [],
+  );
   const keptSourceOf = keptSourceFaults(context);
   const lock = liveLock(views, clock.now());
   const own = views.peers.get(identity.peerId);
@@ -204,6 +210,7 @@ export function factsOf(context: ApiContext): Facts {
         return {
           id: peer.id,
           name: peer.name,
+          site: siteOf.get(peer.id),
           address: peer.address,
           scheme: schemeOf(peer.endpoints),
           isBehindNat: isBehindNat(peer),

@@ -16,11 +16,12 @@ import type {
   PeerView,
   RouteView,
   ServiceView,
+  SiteView,
   Views,
 } from '../../projections/views.ts';
 import { requireLicense } from '../commands/gate.ts';
 import { licenseStateAt, nextLicenseChange } from '../commands/license-state.ts';
-import { forkedReason, isMember, setAsideReason } from '../commands/peers.ts';
+import { forkedReason, isMember, requirePeer, setAsideReason } from '../commands/peers.ts';
 import { interfaceNameOf } from '../commands/services.ts';
 import type { Path } from '../desired-state/contract.ts';
 import type { PeerObservation } from '../gossip/contract.ts';
@@ -121,6 +122,20 @@ function reasonOf(
   return isLocal || peer.membership !== 'member' ? null : observed;
 }
 
+export const gatewaysOf = (
+  { views, identity, peerSide }: ApiContext,
+  site: Pick<SiteView, 'gateways' | 'shared_address'>,
+) =>
+  site.gateways
+    .map((id) => requirePeer(views, id))
+    .map((peer) => ({
+      id: peer.id,
+      name: peer.name,
+      is_reachable:
+        stateOf(peer, peer.id === identity.peerId, shownOf(peerSide.observed(peer.id)).state) === 'active',
+      is_active: site.shared_address !== null && peer.is_active_gateway === true,
+    }));
+
 /** A peer as `cluster status` shows it. */
 export function peerStatus(context: ApiContext, peer: PeerView) {
   const resource = peerResource(context, peer);
@@ -193,7 +208,11 @@ export function serviceResource(
 
 const skippedBy = (path: Path | undefined) => (path?.skipped.length ? { skipped: path.skipped } : {});
 
-function carriedBy(context: ApiContext, { id, fallback_peer_ids }: ServiceView, path: Path | undefined) {
+export function carriedBy(
+  context: ApiContext,
+  { id, fallback_peer_ids }: ServiceView,
+  path: Path | undefined,
+) {
   const carriage = context.traffic.carriage(id);
   if (carriage === undefined) return null;
   const { transport, reason, roundTripMs, loss } = carriage;

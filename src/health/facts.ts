@@ -59,7 +59,13 @@ export interface Facts {
   /** Whether `arctic backup` has run for this peer on this host. Only doctor can tell. */
   readonly hasBackup?: boolean;
   /** The faults of hubs that carry the traffic of this host's services on. Only doctor asks them. */
-  readonly hubFaults?: readonly { readonly id: string; readonly name: string; readonly fault: Fault }[];
+  readonly hubFaults?: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly fault: Fault;
+    /** The hub cannot reach another site. */
+    readonly isOfFarSite?: boolean;
+  }[];
   /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
   readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly access?: AccessFacts;
@@ -343,7 +349,16 @@ export interface OwnAddressFacts {
   readonly reached?: { readonly by: string; readonly at: string } | undefined;
 }
 
+interface GatewayFacts {
+  /** Of its site. */
+  readonly name: string;
+  /** The site's other gateway, while it is reachable. `isActive`: it holds the shared address. */
+  readonly partner: { readonly name: string; readonly isActive: boolean } | undefined;
+}
+
 export interface PeerFacts {
+  /** Set for a gateway. */
+  readonly site?: GatewayFacts | undefined;
   /** Its address is private, and it joined from a public one. */
   readonly isBehindNat?: boolean;
   readonly id: string;

@@ -8,7 +8,6 @@ import { branchOf, linkServices, missingLinks } from '../../../projections/sites
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
-import { requirePeer } from '../../commands/peers.ts';
 import { releaseEvents } from '../../commands/sites/blocked.ts';
 import { unusedGrant } from '../../commands/sites/grant.ts';
 import { joinSite } from '../../commands/sites/join.ts';
@@ -21,7 +20,7 @@ import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../comma
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { hubRoutesFor } from '../hub-routes.ts';
-import { peerResource } from '../resources.ts';
+import { gatewaysOf } from '../resources.ts';
 import {
   ConnectSitesBody,
   JoinSiteBody,
@@ -35,21 +34,14 @@ import {
 } from '../schemas/sites.ts';
 import { servicesNow } from '../verdicts.ts';
 
-function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
+export function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
   const { views, identity } = context;
   const { layout } = views.sites();
   const [links, missing, nowOf] = [linkServices(views), missingLinks(views), servicesNow(context)];
   return ({ id, name, networks, shared_address, gateways: ids, ...added }) => {
     const is_hub = layout?.hub_id === id;
     const isOwn = (link: (typeof missing)[number]): boolean => branchOf(link) === id;
-    const gateways = ids
-      .map((one) => requirePeer(views, one))
-      .map((peer) => ({
-        id: peer.id,
-        name: peer.name,
-        is_reachable: peerResource(context, peer).state === 'active',
-        is_active: shared_address !== null && peer.is_active_gateway === true,
-      }));
+    const gateways = gatewaysOf(context, { gateways: ids, shared_address });
     function stateOf(): Static<typeof Site>['state'] {
       if (gateways.length === 0) return 'no_gateway';
       if (layout === undefined || missing.some((link) => !link.is_direct && isOwn(link)))

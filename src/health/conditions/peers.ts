@@ -27,6 +27,12 @@ const FIND_COPY = step(
   'Find the other machine that uses the same key, such as a clone or a restored backup, and stop it.',
 );
 
+function siteLead({ site }: PeerFacts): string {
+  if (site === undefined) return '';
+  if (site.partner?.isActive) return `site ${site.name} runs on its gateway ${site.partner.name}, because `;
+  return `site ${site.name} ${site.partner ? 'has lost a gateway' : 'is cut off'}, because `;
+}
+
 export const PEER_CONDITIONS: readonly Condition[] = [
   {
     code: 'left-cluster',
@@ -224,7 +230,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           ],
         };
       return {
-        text: `peer ${name} (${address}) is unreachable: ${why}.`,
+        text: `${siteLead(peer)}peer ${name} (${address}) is unreachable: ${why}.`,
+        ...(peer.site?.partner?.isActive && { severity: 'warning' }),
         steps: handshakeSteps(code, peer, facts),
       };
     }),

@@ -211,10 +211,11 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      "A service's traffic reaches a hub (a peer that relays traffic between sites), but the hub does not forward it.",
+      "A service's traffic reaches a hub (a peer that relays traffic between sites), but the hub does not forward it. The severity is 'info' if the hub only cannot reach another site.",
     symptoms: ['Traffic is not being routed'],
     detect: ({ hubFaults }) =>
-      hubFaults?.map(({ id, name, fault }) => ({
+      hubFaults?.map(({ id, name, fault, isOfFarSite }) => ({
+        ...(isOfFarSite && ({ severity: 'info' } as const)),
         ...about('service', { id, name }),
         text: `service ${name}: ${lapseText(fault)}.`,
         steps: [
