@@ -1,13 +1,16 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
+import type { SiteList } from '../../projections/verdict/roster.ts';
 import type { UsageOfAll } from '../../src/api/schemas/members.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, peerNames, serviceId } from '../client/resolve.ts';
+import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
-import { Failure } from '../failure.ts';
+import { Failure, usageFailure } from '../failure.ts';
 import { measured } from '../members/measured.ts';
 import { askMembers, membersAmong, noteSilent, type Reply } from '../members/members.ts';
+import { bySite, withAll } from '../members/site-usage.ts';
 import { printable } from '../output/terminal.ts';
 import { findOn } from '../parse/filters.ts';
 import { readPeriod, readZone } from '../parse/usage-period.ts';
@@ -22,21 +25,52 @@ const serviceEver = (name: string, client: Client): Promise<string> =>
     return found?.matches.find(({ kind }) => kind === 'service')?.id ?? Promise.reject(error);
   });
 
+/** The default and the maximum of the API's `limit`. */
+const [DEFAULT_ROWS, MAX_ROWS] = [100, 1_000];
+
+/** A gateway often has the name of its site. For a script that name still means the one peer. */
+async function peersNamed(
+  name: string,
+  client: Client,
+  list: SiteList | undefined,
+  prefersSite: boolean,
+): Promise<readonly string[]> {
+  const gateways = list?.sites.find((site) => site.name === name || site.id === name)?.gateways ?? [];
+  const isPeer = list?.sites.some((site) => site.gateways.some((one) => one.name === name));
+  return gateways.length > 0 && (prefersSite || !isPeer)
+    ? gateways.map(({ id }) => id)
+    : [await peerId(name, client)];
+}
+
 export const usage: Run = async (context, input) => {
   const { output, terminal, clock } = context;
   const zone = readZone(input.text('zone'));
   const period = readPeriod(input, clock.now(), zone);
   const client = await context.hostClient();
   const [service, peer, all] = [input.text('service'), input.text('with'), input.flag('all')];
+  const list = await connectedSites(client);
+  // Scripts keep their rows by service.
+  const isForPeople = output.format === 'table' && input.text('output') !== 'csv';
+  const by = input.text('by') ?? (list && isForPeople && service === undefined ? 'site' : 'service');
+  if (by === 'site' && list === undefined)
+    throw usageFailure(
+      'this cluster has no connected sites, or this credential cannot read them. Use --by peer.',
+    );
+  const limit = input.number('limit');
   const query = {
-    by: input.text('by') ?? 'service',
+    by: by === 'site' ? 'peer' : by,
     ...period,
     zone: input.text('zone'),
     service: service === undefined ? undefined : await serviceEver(service, client),
-    peer: peer === undefined ? undefined : await peerId(peer, client),
-    limit: input.number('limit'),
+    limit: by === 'site' ? MAX_ROWS : limit,
   };
-  const ask = (host: Client) => measured(host.get('/v1/usage', { query }));
+  const [first, ...others] = peer === undefined ? [] : await peersNamed(peer, client, list, isForPeople);
+  async function ask(host: Client): Promise<HostUsage['answer']> {
+    const askFor = (id: string | undefined) =>
+      measured(host.get('/v1/usage', { query: { ...query, peer: id } }));
+    const answer = withAll([await askFor(first), ...(await Promise.all(others.map(askFor)))]);
+    return by === 'site' ? bySite(answer, list?.sites ?? [], limit ?? DEFAULT_ROWS) : answer;
+  }
   async function askOne(): Promise<Reply<HostUsage['answer']>> {
     const answer = await ask(client);
     const names = await peerNames(client);
@@ -50,7 +84,7 @@ export const usage: Run = async (context, input) => {
   const complete = hosts.length === members.length;
 
   if (input.text('output') === 'csv') {
-    terminal.data(usageCsv(hosts, query.by));
+    terminal.data(usageCsv(hosts, by));
     noteSilent(context, members, 'the usage of');
     for (const host of hosts)
       for (const gap of gapsOf(host)) terminal.note(printable(`Note: on ${host.name}, ${gap}.`));

@@ -1,12 +1,14 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
 import { denialText } from '../../events/text/access-text.ts';
-import { gravest, isPartial, lapseText } from '../../events/time/period.ts';
+import { FATES, gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
+import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
+import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
 import { type AtHubs, askHubs, NO_HUBS, NOW } from '../members/hubs.ts';
@@ -21,6 +23,7 @@ import { verdictLine } from '../text/service-status.ts';
 import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
 
 type Which = Answer<'GET /v1/which'>;
+type Sites = Answer<'GET /v1/sites'>;
 
 const REASONS = {
   outranked: 'lower precedence',
@@ -112,6 +115,47 @@ async function earlierPeriods(client: Client, since: string | undefined, { at, p
   );
 }
 
+/** The way between sites in one or two lines. Undefined for any other traffic, and for the past. */
+function describeSites(
+  { sites }: Sites,
+  answer: Which,
+  chain: readonly Hop[],
+  hubs: AtHubs,
+  columns: number | undefined,
+): string | undefined {
+  const { host, address, from, protocol, port, at, now, service } = answer;
+  if (at !== null || service === null || !siteServiceIds({ sites }).has(service.id)) return undefined;
+  const siteOf = (peer: string | undefined) =>
+    sites.find(({ gateway_ids }) => gateway_ids.some((id) => id === peer));
+  const cidr = now.route?.dest_cidr ?? '';
+  const far = sites.find(({ networks }) => networks.includes(cidr));
+  if (far === undefined) return undefined;
+  const verdict = throughHubs(withoutLocal(verdictIn(service, true, host)), service.id, hubs);
+  const exit = siteOf(verdict.exits?.tcp);
+  const path = exit === undefined ? '' : exit === far ? ', direct' : `, through ${exit.name}`;
+  const isDown = verdict.faults.some(
+    ({ cause, protocols, hub }) =>
+      cause === 'exit_down' && protocols === 'all' && (hub || siteOf(service.target_peer_id) === far),
+  );
+  const way = isDown
+    ? `${FATES[verdict.faults[0]?.traffic ?? 'refused']}: site ${far.name} cannot be reached`
+    : verdictLine(verdict, service);
+  const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
+  const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`}`;
+  const heading = (text: string) => entry(text, columns, '');
+  return [
+    heading(
+      `${traffic}: site ${siteOf(service.source_peer_id)?.name ?? host} to site ${far.name} (${cidr})${denial || isDown ? '' : path}`,
+    ),
+    ...decisionLines(now.access, columns),
+    heading(`Now: ${denial || `${from === null ? '' : `if its packets reach ${host}, `}${way}`}`),
+    ...chain
+      .filter(({ way }) => !isDown && !['carried', 'delivered', 'unknown'].includes(way))
+      .map(({ hub, text }) => heading(`Then at ${hub}: ${text}`)),
+    '',
+  ].join('\n');
+}
+
 export const which: Run = async (context, input) => {
   const typed = input.text('at');
   const [since, at] = typed === undefined ? [] : readWholeMoment(context, typed, 'at');
@@ -151,8 +195,13 @@ export const which: Run = async (context, input) => {
     );
   const answer = { ...own, ...(period && { period }), ...(verdict && { verdict }) };
   const chain = await followChain(client, { ...query, at: undefined }, answer);
-  await context.output.either({ ...answer, chain }, () =>
-    describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
+  const isBySite = isLive && at === undefined && context.output.format === 'table' && !input.flag('details');
+  const sites = isBySite ? await connectedSites(client) : undefined;
+  await context.output.either(
+    { ...answer, chain },
+    () =>
+      (sites && describeSites(sites, answer, chain, now, context.output.columns)) ??
+      describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
   );
   const earlier = await earlierPeriods(client, since, own);
   const first = gravest(earlier);

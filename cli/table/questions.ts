@@ -86,6 +86,11 @@ export const WHICH: Group = {
           value: 'WHEN',
           summary: 'Use the routes that the host had at this earlier time or log position.',
         },
+        {
+          name: 'details',
+          type: 'boolean',
+          summary: 'For traffic between sites, also show the services and routes.',
+        },
         DB,
       ],
       examples: [

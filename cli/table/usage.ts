@@ -3,11 +3,11 @@ import { ALL_MEMBERS, SINCE, UNTIL } from './history.ts';
 
 export const USAGE: Group = {
   name: 'usage',
-  summary: 'Show traffic totals by service, peer, client, day or uplink.',
+  summary: 'Show traffic totals by site, service, peer, client, day or uplink.',
   commands: [
     {
       name: 'usage',
-      summary: 'Show traffic totals for a period, by service, peer, client, day or uplink.',
+      summary: 'Show traffic totals for a period, by site, service, peer, client, day or uplink.',
       description:
         'Shows how much data a host sent to its peers and received from them. The default period is the ' +
         "last 30 days. The 'Payload' figures count the data of clients and servers. The 'On the link' " +
@@ -20,8 +20,9 @@ export const USAGE: Group = {
           name: 'by',
           type: 'text',
           value: 'WHAT',
-          choices: ['service', 'peer', 'client', 'day', 'uplink'],
-          summary: 'Group the totals by this column (default service).',
+          choices: ['site', 'service', 'peer', 'client', 'day', 'uplink'],
+          summary:
+            'Group the totals by this column (default service, and site in the table of a cluster with sites).',
         },
         { name: 'month', type: 'text', value: 'MONTH', summary: 'A calendar month: this, last or 2026-03.' },
         { ...SINCE, summary: 'Start of the period.' },
@@ -43,7 +44,7 @@ export const USAGE: Group = {
           name: 'with',
           type: 'text',
           value: 'PEER',
-          summary: 'Only the traffic to and from this peer.',
+          summary: 'Only the traffic to and from this peer or site.',
           completes: 'peer',
         },
         {

@@ -114,7 +114,7 @@ export function usageCsv(hosts: readonly HostUsage[], by: string): string {
       answer.since,
       answer.until,
       labelOf(row, by),
-      by === 'service' || by === 'peer' ? (row.key ?? '') : '',
+      ['service', 'peer', 'site'].includes(by) ? (row.key ?? '') : '',
       ...AMOUNTS.map(([field]) => String(isCounted(by, field) ? (amountOf(row, field) ?? '') : '')),
       String(Math.round((row.measured_ms ?? answer.measured_ms) / 1_000)),
     ]),

@@ -57,7 +57,7 @@ export const UsageRow = Type.Object(
 export const Usage = Type.Object(
   {
     peer_id: Type.With(PeerIdField, { description: 'The host that took the measurements.' }),
-    by: Type.Enum(USAGE_GROUPS),
+    by: Type.Enum([...USAGE_GROUPS, 'site'], { description: 'Only the command line groups by `site`.' }),
     ...Covered,
     line_measured_ms: Type.Optional(
       Count('The part of `measured_ms` in which bytes on the wire were counted.'),
