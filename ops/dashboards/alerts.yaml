@@ -4,14 +4,34 @@ groups:
   - name: arctic
     rules:
       # Name the scrape job `arctic`. Under another name, the alert covers only agents that answered within the last day.
+      # A gateway that a full member cannot reach has the alert of its site instead.
       - alert: ArcticAgentDown
-        expr: up{job="arctic"} == 0 or (up == 0 and on (job, instance) max_over_time(arctic_info[1d]))
+        expr: >-
+          (up{job="arctic"} == 0 or (up == 0 and on (job, instance) max_over_time(arctic_info[1d])))
+          unless on (job, instance) label_replace(max by (job, name) (arctic_site_gateway_up) == 0, "instance", "$1", "name", "(.*)")
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: The agent on {{ $labels.instance }} is not responding.
           remedy: "On a full member: arctic peers list. On that host: systemctl status arctic; arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#agent-silent
+      # A full member that has lost its own uplink reports every site as down, so the word of any other one wins.
+      - alert: ArcticSiteDown
+        expr: topk(100, max by (site) (arctic_site_state{state="down"}) unless on (site) arctic_site_state{state=~"connected|degraded"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Site {{ $labels.site }} is down.
+          remedy: "On a full member: arctic status; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#peer-unreachable
+      - alert: ArcticGatewayDown
+        expr: max by (site, name) (arctic_site_gateway_up) == 0 and on (site) arctic_site_state{state=~"connected|degraded"}
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Gateway {{ $labels.name }} is down. Site {{ $labels.site }} runs on its other gateway.
+          remedy: "On that host: systemctl status arctic; arctic doctor"
+          runbook: /usr/share/doc/arctic/conditions.md#peer-unreachable
       # A Prometheus that starts while the agent of its service discovery is down has no target that could be down.
       - alert: ArcticNoTargets
         expr: absent(up{job="arctic"}) and on () absent(arctic_info)
@@ -58,8 +78,11 @@ groups:
           remedy: "On that host: arctic status; arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#uplink-down
       # One alert for the whole table of health conditions; `arctic doctor` says what to do about each code.
+      # The conditions that only repeat that a site is down are subtracted.
       - alert: ArcticCondition
-        expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="critical"}) > 0)
+        expr: >-
+          topk by (instance) (20, max by (instance, code) (
+            arctic_condition{severity="critical"} - arctic_condition_of_lost_site or arctic_condition{severity="critical"}) > 0)
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -67,7 +90,10 @@ groups:
           remedy: "On that host: arctic doctor"
           runbook: /usr/share/doc/arctic/conditions.md#{{ $labels.code }}
       - alert: ArcticConditionWarning
-        expr: topk by (instance) (20, max by (instance, code) (arctic_condition{severity="warning"}) > 0)
+        expr: >-
+          topk by (instance) (20, max by (instance, code) (
+            arctic_condition{severity="warning"} - arctic_condition_of_lost_site or arctic_condition{severity="warning"}) > 0)
+          unless on (instance, code) (arctic_condition{code="traffic-failed"} and on (instance) arctic_service_site and on () arctic_site_state{state="down"})
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -90,10 +116,12 @@ groups:
           summary: The {{ $labels.reconciler }} reconciler on {{ $labels.instance }} has failed {{ $value }} times in a row.
           remedy: "journalctl -u arctic | grep reconciler={{ $labels.reconciler }}"
           runbook: /usr/share/doc/arctic/conditions.md#reconciler-failed
+      # A branch's service to the hub also carries the connections to a site that is down.
       - alert: ArcticConnectionsFail
         expr: >-
           sum by (instance, name) (rate(arctic_tproxy_failed_total{side="entry"}[5m]))
           > 0.05 * sum by (instance, name) (rate(arctic_tproxy_connections_total{side="entry"}[5m]))
+          unless on (instance, name) (arctic_service_site and on () max_over_time(arctic_site_state{state="down"}[5m]))
         for: 5m
         labels: { severity: warning }
         annotations:

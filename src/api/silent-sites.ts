@@ -9,6 +9,7 @@ import { isMember } from '../commands/peers.ts';
 import { about } from '../health/conditions/of-facts.ts';
 import type { ApiContext } from './context.ts';
 import { peerStatus } from './resources.ts';
+import { siteListOf } from './site-metrics.ts';
 
 /** A branch records no outage of another branch with which it shares no service. */
 const watchedPeers = (context: ApiContext) =>
@@ -28,7 +29,7 @@ function silentServices(context: ApiContext) {
     (peer) => ({ code: 'peer-unreachable', severity: 'critical', text: '', ...about('peer', peer) }) as const,
   );
   const members = views.peers.list().map((peer) => ({ ...peer, member: isMember(peer) }));
-  const roster = rosterOf(views.services.list(), members);
+  const roster = rosterOf(views.services.list(), members, siteListOf(context));
   const { incidents } = storyOf(evidenceOf(roster, [[own.id, { conditions, peers }]]));
   const fates = new Map(incidents.flatMap((one) => one.services.map(({ id, traffic }) => [id, traffic])));
   return views.services.list().flatMap(({ id: service, name, source_peer_id }) => {

@@ -86,7 +86,8 @@ export function* checkMetrics(
     const { name, labels: given = '', value } = SAMPLE.exec(line)?.groups ?? {};
     if (name === undefined) return malformed;
     const labels = ownLabels(views, peer, given);
-    if (labels === undefined) continue;
+    // The states of sites silence other alerts, and only a full member reports them.
+    if (labels === undefined || name.startsWith('arctic_site_')) continue;
     const reserved = Object.keys(labels).find((label) => RESERVED.test(label));
     if (reserved !== undefined) return { fault: `sets the label ${reserved}, which belongs to Prometheus` };
     if (!seriesLimit(peer, sampleLine(name, labels, 0))) return tooMany;

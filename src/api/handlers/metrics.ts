@@ -20,6 +20,7 @@ import { baseUrl } from '../http/proxy.ts';
 import { peerResource } from '../resources.ts';
 import { PeerParams } from '../schemas/peers.ts';
 import { registerSilentSiteMetrics } from '../silent-sites.ts';
+import { registerSiteMetrics } from '../site-metrics.ts';
 import { servicesNow } from '../verdicts.ts';
 
 const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
@@ -232,6 +233,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     },
   });
   registerSilentSiteMetrics(context);
+  registerSiteMetrics(context);
   const answers = new Counter({
     name: 'arctic_http_requests_total',
     help: 'Requests handled by the API.',

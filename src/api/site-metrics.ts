@@ -1,0 +1,124 @@
+/** The metrics by site. Only a full member keeps contact with every site, so only it reports their states. */
+import { Gauge } from 'prom-client';
+import type { PeerId } from '../../events/brand.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { isLimited } from '../../projections/roles.ts';
+import { linkServices } from '../../projections/sites/links.ts';
+import { traceFindings } from '../../projections/verdict/lost-sites.ts';
+import { rosterOf, type SiteList } from '../../projections/verdict/roster.ts';
+import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
+import { evaluate } from '../health/evaluate.ts';
+import { factsOf } from './conditions.ts';
+import type { ApiContext } from './context.ts';
+import { sitePresenter } from './handlers/sites.ts';
+import { carriedBy, peerStatus } from './resources.ts';
+import { servicesNow } from './verdicts.ts';
+
+export function siteListOf(context: ApiContext): SiteList {
+  const { layout = null, all } = context.views.sites();
+  return { layout, sites: layout ? all.map(sitePresenter(context)) : [] };
+}
+
+function statesOf(context: ApiContext): readonly SiteState[] {
+  const { views, identity, paths } = context;
+  if (!views.sites().layout || isLimited(views, identity.peerId)) return [];
+  const nowOf = servicesNow(context);
+  return siteStates({
+    ...siteListOf(context),
+    peers: views.peers
+      .list()
+      .map((peer) => ({ ...peerStatus(context, peer), uplink_states: paths.uplinksOf(peer.id) })),
+    services: views.services.list().map((service) => {
+      const now = service.source_peer_id === identity.peerId ? nowOf(service) : undefined;
+      return {
+        ...service,
+        verdict: now?.verdict,
+        carried_by: now && carriedBy(context, service, now.paths?.tcp),
+      };
+    }),
+  });
+}
+
+/** The findings that the alerts of a site cover: a lost gateway, and what follows from it for the services between the sites. */
+function findingsOfLostSites(context: ApiContext) {
+  const list = siteListOf(context);
+  function isLost(id: string): boolean {
+    const { state, reached_by } = context.peerSide.observed(id as PeerId);
+    return state === 'unreachable' && reached_by !== 'member';
+  }
+  const lost = new Set(list.sites.flatMap(({ gateways }) => gateways.map(({ id }) => id)).filter(isLost));
+  if (lost.size === 0) return [];
+  const { services, peers } = context.views;
+  return traceFindings(
+    evaluate(factsOf(context)).findings,
+    rosterOf(services.list(), peers.list(), list),
+  ).filter(
+    ({ code, about, isOfLostSite }) =>
+      isOfLostSite || (code === 'peer-unreachable' && lost.has(about?.id ?? '')),
+  );
+}
+
+type Sample = readonly [labels: Record<string, string>, value: number];
+
+export function registerSiteMetrics(context: ApiContext): void {
+  const { views, identity, registry } = context;
+  const gauge = (name: string, help: string, labelNames: string[], samples: () => readonly Sample[]) =>
+    new Gauge({
+      ...{ name, help, labelNames, registers: [registry] },
+      collect() {
+        this.reset();
+        for (const [labels, value] of samples()) this.set(labels, value);
+      },
+    });
+  gauge(
+    'arctic_site_state',
+    'On a full member, the state of each site. The value is 1, and the label is connected, degraded, down, no_hub, not_connected, no_gateway, or unknown.',
+    ['site', 'state'],
+    () => statesOf(context).map(({ name: site, state }) => [{ site, state }, 1]),
+  );
+  gauge(
+    'arctic_site_gateway_up',
+    'On a full member, 1 for each gateway that it can reach, otherwise 0. `active` is true for the holder of a shared address.',
+    ['site', 'peer', 'name', 'active'],
+    () =>
+      statesOf(context).flatMap(({ name: site, gateways }) =>
+        gateways.flatMap(({ id: peer, name, is_active, is_up }): Sample[] =>
+          is_up === null ? [] : [[{ site, peer, name, active: String(is_active) }, Number(is_up)]],
+        ),
+      ),
+  );
+  gauge(
+    'arctic_site_round_trip_seconds',
+    'On a full member, the RTT to each site with which it has a link.',
+    ['site'],
+    () =>
+      statesOf(context).flatMap(({ name: site, rtt_ms }): Sample[] =>
+        rtt_ms === null ? [] : [[{ site }, rtt_ms / 1_000]],
+      ),
+  );
+  gauge(
+    'arctic_service_site',
+    'Always 1. For each service between two sites that enters at this host, the labels give its own site and the far one.',
+    ['service', 'name', 'site', 'to_site'],
+    () => {
+      const { nameOf } = views.sites();
+      return linkServices(views)
+        .filter(({ entry }) => entry === identity.peerId)
+        .map(({ service, from, to }) => [
+          { service: service.id, name: service.name, site: nameOf(from) ?? from, to_site: nameOf(to) ?? to },
+          1,
+        ]);
+    },
+  );
+  gauge(
+    'arctic_condition_of_lost_site',
+    'The part of `arctic_condition` that only repeats that a gateway of a site is unreachable.',
+    ['code', 'severity'],
+    () =>
+      [
+        ...groupBy(findingsOfLostSites(context), ({ code, severity }) => `${code} ${severity}`).values(),
+      ].flatMap(([first, ...rest]): Sample[] =>
+        first ? [[{ code: first.code, severity: first.severity }, rest.length + 1]] : [],
+      ),
+  );
+}
