@@ -10,7 +10,7 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
+import { PassThrough, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { constants, createGunzip, createGzip, gunzipSync } from 'node:zlib';
 import { BUNDLE_ROOT } from '../../events/audit/bundle.ts';
@@ -41,9 +41,13 @@ export function headOf(path: string): Buffer {
   }
 }
 
+const isCompressed = (head: Buffer): boolean => head[0] === 0x1f && head[1] === 0x8b;
+
+/** Also true without the compression, which browsers remove from a download. */
 export function isBundle(path: string): boolean {
   try {
-    const start = gunzipSync(headOf(path), { finishFlush: constants.Z_SYNC_FLUSH });
+    const head = headOf(path);
+    const start = isCompressed(head) ? gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }) : head;
     // Another program may have packed it again, behind headers of its own.
     return [0, 512, 1_024, 1_536, 2_048].some((at) =>
       start
@@ -114,7 +118,10 @@ export async function unpackBundle(path: string, directory: string): Promise<Unp
   const parts: Part[] = [];
   const whole = createHash('sha256');
   let fault: string | undefined;
-  const [file, plain] = [createReadStream(path), createGunzip()];
+  const [file, plain] = [
+    createReadStream(path),
+    isCompressed(headOf(path)) ? createGunzip() : new PassThrough(),
+  ];
   const chunks = file
     .on('error', (error) => plain.destroy(error))
     .pipe(plain)
@@ -171,7 +178,10 @@ export async function unpackBundle(path: string, directory: string): Promise<Unp
     async isExact(time) {
       const due = createHash('sha256');
       for await (const piece of tarOf(parts, time)) due.update(piece);
-      return due.digest('hex') === found && plain.bytesWritten === statSync(path).size;
+      return (
+        due.digest('hex') === found &&
+        ('bytesWritten' in plain ? plain.bytesWritten : unpacked) === statSync(path).size
+      );
     },
   };
 }

@@ -35,7 +35,7 @@ export async function withDatabase(
     });
   // The opener of the database explains a file that cannot be read.
   const head = headOf(path).toString('latin1');
-  if (!head.startsWith(GZIP) && !EXPORT.test(head)) return runOn(options);
+  if (!head.startsWith(GZIP) && !EXPORT.test(head) && !isBundle(path)) return runOn(options);
   return inTemporaryDirectory('arctic-backup-', async (directory) => {
     if (isBundle(path)) {
       const { peer, ...rest } = options;

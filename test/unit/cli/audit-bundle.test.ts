@@ -255,6 +255,14 @@ t.test('a bundle past a limit is refused before it is parsed, and so is one with
     t.match(await arctic(write('bad.tar.gz', await packed(files)), COLLECTOR_KEY), { code: 1, stdout });
 });
 
+t.test('a bundle that a browser has decompressed verifies', async (t) => {
+  const path = join(home.directory, 'plain.tar');
+  writeFileSync(path, tar);
+  t.match(await arctic(path, COLLECTOR_KEY), { code: 0 });
+  writeFileSync(path, Buffer.concat([tar, Buffer.from('more')]));
+  t.match(await arctic(path, COLLECTOR_KEY), { code: 1 });
+});
+
 t.test('a bundle that tar has packed again is refused as such', async (t) => {
   const directory = mkdtempSync(join(home.directory, 'open-'));
   spawnSync('tar', ['-xzf', SAMPLE], { cwd: directory });
