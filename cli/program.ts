@@ -182,12 +182,24 @@ function newDetails(failure: Failure): readonly ErrorDetail[] {
   return said ? [] : [{ pointer: '', message: only.message }];
 }
 
+/** A secret that was typed in the wrong place would come back in an error or a note, and those end up in tickets and build logs. */
+function hidingSecrets(terminal: Terminal, argv: readonly string[]): Terminal {
+  const secrets = argv.flatMap((word) => word.match(/\bsec_[\w-]{20,}|\beyJ[\w-]+\.[\w-]+\.[\w-]+/g) ?? []);
+  if (secrets.length === 0) return terminal;
+  const note = (text: string): void =>
+    terminal.note(
+      secrets.reduce((rest, secret) => rest.replaceAll(secret, `${secret.slice(0, 4)}...`), text),
+    );
+  return Object.assign(Object.create(terminal), { note });
+}
+
 /** Runs one command line; answers the exit code. Never throws, never shows a stack unless `--debug` asks for it. */
 export async function main(
   argv: readonly string[],
   env: Environment,
-  terminal: Terminal = processTerminal(env),
+  screen: Terminal = processTerminal(env),
 ): Promise<number> {
+  const terminal = hidingSecrets(screen, argv);
   try {
     return await runLine(argv, env, terminal);
   } catch (error) {

@@ -6,6 +6,7 @@ import { createSecureContext } from 'node:tls';
 import { ArcticError } from '../events/errors.ts';
 import { ADDRESS_FORM, parseAddress } from '../events/net/address.ts';
 import { type AnnouncedPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
+import { itemsOf } from '../events/text/list.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
 export interface Settings {
@@ -168,7 +169,7 @@ function networks(env: Environment, name: SettingName): readonly string[] {
     const [, address = '', length = '1'] = /^([\d.]+|[\da-f:]+)(?:\/([1-9]\d*))?$/i.exec(text) ?? [];
     return isIP(address) !== 0 && Number(length) <= (isIP(address) === 4 ? 32 : 128);
   };
-  const listed = raw.split(/[\s,]+/).filter((text) => text !== '');
+  const listed = itemsOf(raw).filter((text) => text !== '');
   return listed.every(isNetwork)
     ? listed
     : refuse(name, raw, 'IP addresses or networks other than /0, separated by commas');

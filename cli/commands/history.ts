@@ -1,7 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
-import { momentText, utcText } from '../../events/time/moment.ts';
+import { utcText } from '../../events/time/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -17,7 +17,7 @@ import {
 import { speedThen } from '../members/entry-speed.ts';
 import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
-import { parseMoment } from '../parse/moment.ts';
+import { checkPositions, readWholeMoment } from '../parse/moment.ts';
 import { ruleLines } from '../text/access-lines.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { speedLines } from '../text/speed.ts';
@@ -32,8 +32,8 @@ function rangeOf(context: Context, input: Input): Range {
   if (at === undefined) return readRange(context, input);
   if ((input.text('since') ?? input.text('until')) !== undefined)
     throw usageFailure('--at cannot be combined with --since or --until.');
-  const moment = parseMoment(at, 'at', context.clock.now());
-  return { since: momentText(moment, 'first'), until: momentText(moment, 'last') };
+  const [since, until] = readWholeMoment(context, at, 'at');
+  return { since, until };
 }
 
 /** A period begins and ends when the change takes effect. */
@@ -125,6 +125,7 @@ function describe(answer: JoinedHistory, events: History['events'], range: Range
 
 export const history: Run = async (context, input) => {
   const range = rangeOf(context, input);
+  await checkPositions(context, range.since, range.until);
   if (input.args().length === 0) return timeline(context, input, range);
   const misplaced =
     FILTERS.find((name) => input.text(name) !== undefined) ?? (input.flag('details') && 'details');

@@ -23,8 +23,9 @@ import { idColumn } from '../output/id-column.ts';
 import { type Column, fold } from '../output/output.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
-import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
+import { parseMember } from '../parse/address.ts';
 import { ago } from '../parse/duration.ts';
+import { invitationFault, looksLikeInvitation, parseJoin } from '../parse/invitation.ts';
 import { askedHostText } from '../parse/named-host.ts';
 import { roleFields } from '../parse/role-flags.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
@@ -152,7 +153,8 @@ async function keptAsHint(context: Context, client: Client, id: string, address:
 
 export const add: Run = async (context, input) => {
   const join = parseJoin(input.arg(0));
-  if (join === undefined && looksLikeInvitation(input.arg(0))) throw usageFailure(INCOMPLETE_INVITATION);
+  if (join === undefined && looksLikeInvitation(input.arg(0)))
+    throw usageFailure(invitationFault(input.arg(0)));
   const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();

@@ -1,5 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../events/site-settings.ts';
+import { itemsOf } from '../../events/text/list.ts';
 import { linkedWith } from '../../projections/sites/layout.ts';
 import type { SiteLayout } from '../../projections/views.ts';
 import type { Answer } from '../answers.ts';
@@ -212,7 +213,7 @@ export const remove: Run = async (context, input) => {
 export const release: Run = async (context, input) => {
   const client = await context.client();
   await requireSites(client, 'blockedNetworks');
-  const networks = input.arg(0).split(',');
+  const networks = input.args().flatMap(itemsOf).filter(Boolean);
   const change = { method: 'POST', path: '/v1/sites/release', body: { networks } } as const;
   if (await mayChange(context, input, client, change))
     await context.output.either(

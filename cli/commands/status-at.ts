@@ -13,7 +13,7 @@ import type { HubReplies } from '../members/hubs.ts';
 import type { Reply } from '../members/members.ts';
 import { ONE_HOST, pastSource } from '../members/past.ts';
 import { type Problems, problemsIn, rosterOver, withIncidents } from '../members/problems.ts';
-import { readWholeMoment } from '../parse/moment.ts';
+import { checkPositions, readWholeMoment } from '../parse/moment.ts';
 import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
 
@@ -40,6 +40,7 @@ export async function statusAt(
     );
   const client = await context.hostClient();
   if (all && !client.reachesMembers) throw usageFailure(ONE_HOST);
+  await checkPositions(context, at);
   const hubs: HubReplies = new Map();
   const own = await problemsIn(client, client, since, at, hubs);
   /** The replies about the asked range. The builder may ask again, from the onset of an incident. */

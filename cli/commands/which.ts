@@ -16,7 +16,7 @@ import { problemsIn } from '../members/problems.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
-import { momentLabel, readWholeMoment } from '../parse/moment.ts';
+import { checkPositions, momentLabel, readWholeMoment } from '../parse/moment.ts';
 import { decisionLines } from '../text/access-lines.ts';
 import { noteUndated } from '../text/late-note.ts';
 import { verdictLine } from '../text/service-status.ts';
@@ -159,6 +159,7 @@ function describeSites(
 export const which: Run = async (context, input) => {
   const typed = input.text('at');
   const [since, at] = typed === undefined ? [] : readWholeMoment(context, typed, 'at');
+  await checkPositions(context, at);
   const query = {
     address: input.arg(0),
     from: input.text('from'),

@@ -1,7 +1,7 @@
 /** An invitation in a file or on stdin, so that it stays out of the process list and the shell's history. */
 import { systemReason, usageFailure } from '../failure.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { parseJoin } from '../parse/address.ts';
+import { parseJoin } from '../parse/invitation.ts';
 import { readBounded } from './bounded-read.ts';
 
 /**

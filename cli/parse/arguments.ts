@@ -1,7 +1,9 @@
+import { isNumeric, itemsOf } from '../../events/text/list.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import type { Command, Flag, Group } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { applies, GLOBAL_FLAGS, HELP_FLAG } from './global-flags.ts';
+import { rejoinInvitation } from './invitation.ts';
 
 /** What a command line turned out to be. */
 export type Parsed =
@@ -199,16 +201,53 @@ function unknownCommand(words: readonly string[], groups: readonly Group[]): nev
   );
 }
 
+/**
+ * Gives a list the words that the shell has split from it, as in `--networks A, B`. Only words that the command has no place for
+ * are taken, so `--fallback-peers a, web` still names the service `web`.
+ * @param places the words of the command's name, and its arguments
+ */
+function rejoinLists(tokens: readonly Token[], flags: readonly Flag[], places: number): readonly Token[] {
+  let surplus = firstWords(tokens).length - places;
+  const joined: Token[] = [];
+  for (const token of tokens) {
+    const last = joined.at(-1);
+    const flag = flags.find(({ name }) => name === last?.flag);
+    const isList = flag?.type === 'list' || flag?.type === 'networks' || flag?.name === 'ports';
+    const continues = (text: string) =>
+      text.endsWith(',') ||
+      token.text.startsWith(',') ||
+      (isNumeric(token.text) && isNumeric(itemsOf(text).at(-1) ?? ''));
+    if (last && isList && surplus > 0 && token.flag === undefined && continues(last.text)) {
+      joined[joined.length - 1] = { ...last, text: `${last.text} ${token.text}` };
+      surplus -= 1;
+    } else joined.push(token);
+  }
+  return joined;
+}
+
 function checkArguments(command: Command, words: readonly string[]): void {
   const args = command.args ?? [];
+  const surplus = args.at(-1)?.repeats ? undefined : words[args.length];
+  if (surplus !== undefined && /^[^\P{Pd}-]/u.test(surplus))
+    throw usageFailure(
+      `'${surplus}' begins with a typographic dash, as mail programs write it. Type '--${surplus.replace(/^\p{Pd}+/u, '')}'.`,
+    );
   const missing = args.find((arg, at) => arg.required && words[at] === undefined);
   if (missing !== undefined)
     throw usageFailure(`'arctic ${command.name}' needs ${missing.name}: ${missing.summary}`);
-  const named = args.length === 0 && command.flags?.some(({ name }) => name === 'name');
-  if (words.length > args.length && args.at(-1)?.repeats === undefined)
+  // The words after a misplaced invitation may be pieces of it.
+  if (surplus !== undefined && words.some((word) => /\bsec_[\w-]{12}/.test(word)))
+    throw usageFailure(
+      command.flags?.some(({ name }) => name === 'join')
+        ? `'arctic ${command.name}' takes no argument. Write --join before the invitation.`
+        : `'arctic ${command.name}' has too many arguments. One of them looks like a secret, so none is shown.`,
+    );
+  const named =
+    args.length === 0 && !isNumeric(words[0] ?? '') && command.flags?.some(({ name }) => name === 'name');
+  if (surplus !== undefined)
     throw usageFailure(
       `'arctic ${command.name}' takes ${args.length === 0 ? 'no argument' : `no more than ${args.length}`}: ` +
-        `'${words[args.length]}' is too many.${named ? ` Did you mean '--name ${words[0]}'?` : ''}`,
+        `'${surplus}' is too many.${named ? ` Did you mean '--name ${words[0]}'?` : ''}`,
     );
   args.forEach((arg, at) => {
     const word = words[at];
@@ -225,7 +264,12 @@ function checkArguments(command: Command, words: readonly string[]): void {
  */
 export function parseArguments(argv: readonly string[], groups: readonly Group[]): Parsed {
   // `help peers add` is `peers add --help`.
-  const asked = argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv;
+  const asked = rejoinInvitation(
+    argv[0] === 'help' ? [...argv.slice(1), '--help'] : argv,
+    (word) =>
+      anyFlag(groups).some((flag) => word === `-${flag.short}`) ||
+      (word.startsWith('--') && matchLong(word.slice(2).replace(/=.*/s, ''), anyFlag(groups)) !== undefined),
+  );
   if (asked.length === 0) return { kind: 'help', topic: undefined };
   if (asked[0] === '--version' || asked[0] === '-v') return { kind: 'version' };
 
@@ -250,7 +294,10 @@ export function parseArguments(argv: readonly string[], groups: readonly Group[]
     return { kind: 'help', topic: isGroup ? group : command };
   }
   const flags = flagsOf(command);
-  const tokens = tokenize(asked, flags, ` for 'arctic ${command.name}'`);
+  const places = command.args?.at(-1)?.repeats
+    ? Number.POSITIVE_INFINITY
+    : used + (command.args?.length ?? 0);
+  const tokens = rejoinLists(tokenize(asked, flags, ` for 'arctic ${command.name}'`), flags, places);
   const args = firstWords(tokens)
     .slice(used)
     .map((token) => token.text);

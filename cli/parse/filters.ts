@@ -107,8 +107,6 @@ export function emptyHint({
   until,
   actor,
 }: Partial<Range> & { readonly actor?: string | undefined }): string {
-  if (since !== undefined && /^\d{10}$/.test(since))
-    return ` A plain number is a log position. For a Unix timestamp, write @${since}.`;
   if (since !== undefined && until !== undefined && isPosition(since) === isPosition(until))
     if (isPosition(since) ? Number(since) > Number(until) : since > until)
       return ' --since is later than --until.';

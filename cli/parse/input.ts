@@ -1,3 +1,4 @@
+import { itemsOf } from '../../events/text/list.ts';
 import { usageFailure } from '../failure.ts';
 import type { Flag } from './flag.ts';
 
@@ -37,7 +38,7 @@ function checkChoice(flag: Flag, value: string): string {
 
 /** An empty value names no network. A gap between commas is refused: an unset variable there would lose one. */
 function readNetworks(flag: Flag, text: string): readonly string[] {
-  const networks = text === '' ? [] : text.split(',').map((part) => part.trim());
+  const networks = text === '' || text.trim() !== '' ? itemsOf(text) : [''];
   if (networks.includes('')) throw usageFailure(`--${flag.name} has an empty item in '${text}'.`);
   return networks;
 }
@@ -70,10 +71,10 @@ export function createInput(
     else if (flag.type === 'networks')
       values.set(flag.name, [...new Set([raw].flat().flatMap((one) => readNetworks(flag, String(one))))]);
     else if (flag.type === 'list') {
-      const parts = (Array.isArray(raw) ? raw : [raw]).flatMap((one) => String(one).split(','));
+      const parts = (Array.isArray(raw) ? raw : [raw]).flatMap((one) => itemsOf(String(one)));
       values.set(
         flag.name,
-        parts.map((part) => checkChoice(flag, part.trim())).filter((part) => part !== ''),
+        parts.map((part) => checkChoice(flag, part)).filter((part) => part !== ''),
       );
     } else {
       const text = String(last(raw));

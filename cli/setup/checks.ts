@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import ipaddr from 'ipaddr.js';
 import { ArcticError } from '../../events/errors.ts';
 import { checkNetwork } from '../../events/net/cidr.ts';
+import { itemsOf } from '../../events/text/list.ts';
 import { isSignedBy, type License, parseLicense, verifyLicense } from '../../src/identity/license.ts';
 import { loadTrustRoots, parsePublicRoot, type TrustRoot } from '../../src/identity/trust-roots.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
@@ -29,8 +30,7 @@ export const customerFault = (customer: string): Fault =>
 export const customerId = (customer: string): string =>
   customer.startsWith('cust_') ? customer : `cust_${customer}`;
 
-export const networksIn = (text: string): readonly string[] =>
-  text.split(',').flatMap((part) => part.trim() || []);
+export const networksIn = (text: string): readonly string[] => itemsOf(text).filter(Boolean);
 
 export function cidrFault(text: string): Fault {
   const checked = checkNetwork(text);

@@ -1,6 +1,7 @@
 /** Whether this host is the first or joins, and through which member. */
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { INCOMPLETE_INVITATION, looksLikeInvitation, parseJoin, parseMember } from '../parse/address.ts';
+import { parseMember } from '../parse/address.ts';
+import { invitationFault, looksLikeInvitation, parseJoin } from '../parse/invitation.ts';
 import type { Answers, Joining } from './answers.ts';
 import type { Asker } from './ask.ts';
 import type { Fault } from './checks.ts';
@@ -12,7 +13,7 @@ const joinFlag = ({ input }: World): string => (input.text('join-file') === unde
 
 const formFault = (text: string): string =>
   looksLikeInvitation(text)
-    ? INCOMPLETE_INVITATION
+    ? invitationFault(text)
     : 'Enter HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
 
 async function meet(world: World, target: Target, again = false): Promise<Meeting> {

@@ -10,7 +10,7 @@ import type { Peer, Service } from '../answers.ts';
 import { printable } from '../output/terminal.ts';
 import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
-import { cidrFault, type Fault, insideFault } from './checks.ts';
+import { cidrFault, type Fault, insideFault, networksIn } from './checks.ts';
 import { offersOf, ownNetwork, type Sites } from './far-networks.ts';
 import { proposeReject } from './propose-reject.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
@@ -146,8 +146,6 @@ async function askNetwork(asker: Asker, around: Surroundings, target: Peer): Pro
     check,
   });
 }
-
-const networksIn = (text: string): readonly string[] => text.split(',').map((part) => part.trim());
 
 /** With `--prove` alone: the service of this host that covers the address. */
 function serviceToProve(around: Surroundings, prove: string): ServiceAnswer | null {

@@ -160,6 +160,7 @@ export const SITES: Group = {
         {
           name: 'CIDRS',
           required: true,
+          repeats: true,
           summary: "Blocked networks, with commas between them. 'arctic sites list' shows them.",
         },
       ],

@@ -191,6 +191,8 @@ function parse(text: string, use: Use = 'network'): Parsed | { readonly fault: s
     const meant = format(use === 'network' ? masked(bytes, length) : bytes);
     return { fault: `${text} has a netmask instead of a prefix length; write ${meant}/${length}` };
   }
+  if (/\/\d+[\s,;]+\S/.test(text))
+    return { fault: `${JSON.stringify(text)} is more than one network; give each as an item of its own` };
   const length = Number(digits);
   if (more !== undefined || !/^(0|[1-9]\d{0,2})$/.test(digits) || length > bits)
     return { fault: `${text} has a wrong prefix length; ${NAMES[family]} takes 0 to ${bits}` };

@@ -1,5 +1,7 @@
 /** The protocol, ports and exceptions by which a narrowed route chooses among the traffic between its networks. Pure. */
+
 import type { Cidr } from '../brand.ts';
+import { itemsOf } from '../text/list.ts';
 import { addressHex, checkNetwork, type Family, familyOf, networkHex, prefixLength } from './cidr.ts';
 
 export const PROTOCOLS = ['tcp', 'udp', 'icmp'] as const;
@@ -129,7 +131,7 @@ export function exceptionsOf(route: AnyChoice & Parameters<typeof destinationOf>
 /** Sorted, with overlapping and adjacent ranges joined. */
 export function checkPorts(text: string): { readonly ports: string } | { readonly fault: string } {
   const ranges: [number, number][] = [];
-  for (const part of text.split(',').map((one) => one.trim())) {
+  for (const part of text.trim() === '' ? [''] : itemsOf(text)) {
     const [, from, to = from] = /^([1-9]\d{0,4})(?:-([1-9]\d{0,4}))?$/.exec(part) ?? [];
     const [first, last] = [Number(from), Number(to)];
     if (from === undefined || Math.max(first, last) > 65_535)

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { parseJoin } from '../../../cli/parse/address.ts';
+import { parseJoin } from '../../../cli/parse/invitation.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { releaseCommand } from '../../../ops/lab/release.ts';
 import { bareHosts, type Host, hostOf } from '../scenes/bare-hosts.ts';

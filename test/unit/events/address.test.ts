@@ -1,6 +1,6 @@
 import t from 'tap';
 import { normaliseUrl } from '../../../cli/client/target.ts';
-import { parseJoin } from '../../../cli/parse/address.ts';
+import { parseJoin } from '../../../cli/parse/invitation.ts';
 import { formatAddress, parseAddress, splitAddress } from '../../../events/net/address.ts';
 import { decideInvitePeer, decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { readSettings } from '../../../src/settings.ts';
