@@ -36,7 +36,7 @@ import {
 } from '../setup/carry-out.ts';
 import { canSelfSign } from '../setup/certificate.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
-import { finish } from '../setup/ending.ts';
+import { finish, rootKeyNotice } from '../setup/ending.ts';
 import { checkFirewallFlags, openFirewall, withFirewall } from '../setup/firewall.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { chooseForwardRules } from '../setup/forward-rules.ts';
@@ -205,12 +205,19 @@ export const setup: Run = async (outer, input) => {
   if (asker) note('Esc returns to the previous question. Ctrl-C stops and saves your choices.');
   const startedAt = saved?.startedAt ?? new Date(world.now).toISOString();
   const isNew = saved?.isNew ?? world.standing === undefined;
+  let answers = saved?.answers ?? {};
   const plan = await agreeOnHost(
     world,
-    saved?.answers ?? {},
-    (answers) => writeState(statePath, { startedAt, answers, isNew }),
+    answers,
+    (given) => {
+      answers = given;
+      writeState(statePath, { startedAt, answers, isNew, issued: saved?.issued });
+    },
     note,
   );
+  // A resumed run finds the license installed, and plans none.
+  const issued = plan.license?.kind === 'issue' ? plan.license : plan.license ? undefined : saved?.issued;
+  if (issued) writeState(statePath, { startedAt, answers, isNew, issued });
 
   const did: string[] = [];
   const work = workOf(outer, world, plan, did);
@@ -227,7 +234,7 @@ export const setup: Run = async (outer, input) => {
     ...(site?.kind === 'hub' && { join: null, isHub: true }),
     ...(asker && { onFailure, keepSource, transport }),
   };
-  if (site ?? asker) writeState(statePath, { startedAt, answers: due });
+  if (site ?? asker ?? issued) writeState(statePath, { startedAt, answers: due, issued });
   else forgetState(statePath);
 
   const { kept, commands: replacements } = await replacePredecessors(work, world, plan, client, member);
@@ -242,7 +249,6 @@ export const setup: Run = async (outer, input) => {
 
   const peers = await peersOf(client);
   const [only, another] = peers;
-  const issued = plan.license?.kind === 'issue' ? plan.license : undefined;
   const backup =
     only && another === undefined
       ? await writeFirstBackup(work, only.id, issued, world.rootDirectory)
@@ -294,7 +300,8 @@ export const setup: Run = async (outer, input) => {
     commands.push(...more);
     return output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
   };
-  const exit = await finish(work, world, plan, client, { ...outcome, backup }, recap);
+  const rootKey = issued && rootKeyNotice(issued, plan.license ? world.now : Date.parse(startedAt));
+  const exit = await finish(work, world, plan, client, { ...outcome, rootKey, backup }, recap);
   const yaml =
     output.format === 'table'
       ? ''

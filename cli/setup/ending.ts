@@ -12,7 +12,7 @@ import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { lineTestSummary, runLineTest } from '../text/line-test.ts';
 import { stepLines } from '../text/steps.ts';
-import { expiryDate, type Plan, type Work } from './answers.ts';
+import { expiryDate, type Issued, type Plan, type Work } from './answers.ts';
 import { interruptibly, withWayBack } from './ask.ts';
 import { awaitFirstClient } from './first-client.ts';
 import {
@@ -25,6 +25,9 @@ import {
 } from './placement.ts';
 import { fix, type Made, type Outcome, type OwnSite, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
+
+/** Of the smallest usual terminal. The shell's prompt takes the last one. */
+const SCREEN_ROWS = 24;
 
 const paragraphs = ({ output: { width } }: Context, all: readonly Paragraph[]): string =>
   all
@@ -153,12 +156,8 @@ async function tryOutSite(
   return { placement: undefined, reversed: undefined, line, step: site.step };
 }
 
-function licenseNotice({ license }: Plan, { now }: World): readonly string[] {
-  if (license?.kind !== 'issue') return [];
-  return [
-    `The license is valid until ${expiryDate(license, now)}. Only the root key can renew it. Keep the key secret, and store a copy offline: ${join(license.directory, 'root.key')}`,
-  ];
-}
+export const rootKeyNotice = (license: Issued, issuedAt: number): string =>
+  `The license is valid until ${expiryDate(license, issuedAt)}. Only the root key can renew it. Keep the key secret, and store a copy offline: ${join(license.directory, 'root.key')}`;
 
 /** A script gets an invitation only if it asks for one: its output often ends up in a build log. */
 async function nextHost(
@@ -186,7 +185,7 @@ async function nextBranch(
 ): Promise<string> {
   const role = input.text('next-role');
   const invite = (which: string) =>
-    `For each ${which}, get a new command on this host:\n\n  arctic peers invite\n`;
+    `For each ${which}, get a new command on this host: arctic peers invite\n`;
   if (!isAlone || (asker ?? role ?? nextClients) === undefined)
     return invite(isAlone ? 'branch' : 'further branch');
   const invitation = await client.post('/v1/invitations', { body: { role, client_networks: nextClients } });
@@ -233,8 +232,10 @@ export async function finish(
     ...(service && tried?.reversed && { service: { ...service, hasReverse: true } }),
   });
 
+  const commands = recap(
+    service && tried?.reversed ? [`arctic services reverse ${shellWord(service.name)}`] : [],
+  );
   const sections = [
-    recap(service && tried?.reversed ? [`arctic services reverse ${shellWord(service.name)}`] : []),
     works
       ? paragraphs(
           context,
@@ -245,15 +246,17 @@ export async function finish(
     paragraphs(context, [
       headline,
       ...details,
-      ...licenseNotice(plan, world),
-      ...(outcome.backup ? [outcome.backup] : []),
+      ...[outcome.rootKey, outcome.backup].flatMap((one) => one ?? []),
     ]).replace(/^[^:]+:/, works ? green : red),
     works && site && site.name === site.hub
       ? await nextBranch(context, client, world, plan, outcome.peers === 1)
       : '',
     outcome.peers === 1 && !site ? await nextHost(context, client, world, plan) : '',
   ];
-  for (const section of sections) if (section !== '') say(context, `\n${section}`);
+  const screenOf = (all: readonly string[]): string => all.map((one) => one && `\n${one}`).join('');
+  const whole = screenOf([commands, ...sections]);
+  // The commands give way at a site, where the operator needs none of them. `--json` has them all the same.
+  say(context, site && whole.split('\n').length > SCREEN_ROWS ? screenOf(sections) : whole);
 
   const mustWait = input.flag('wait-for-client');
   const waits =

@@ -9,18 +9,24 @@ import { hasBackup } from '../files/backup-mark.ts';
 import type { Issued, Work } from './answers.ts';
 import type { Paragraph } from './verdict.ts';
 
-/** Gives the sentence for the last screen; undefined if this peer has a backup already. */
+/** Gives the sentence for the last screen; undefined if an earlier setup has dealt with the backup. */
 export async function writeFirstBackup(
   { context, dataDir, configDir, did }: Work,
   peer: string,
   issued: Issued | undefined,
   rootDirectory: string,
 ): Promise<Paragraph | undefined> {
-  if (hasBackup(dataDir, peer)) return undefined;
   const directory = issued?.directory ?? rootDirectory;
   // A file of that name may be the only backup of an earlier cluster.
   const usual = join(directory, 'first-backup.tar.gz');
-  const file = existsSync(usual) ? join(directory, `first-backup-${peer}.tar.gz`) : usual;
+  const other = join(directory, `first-backup-${peer}.tar.gz`);
+  const beside = (path: string) => `Do the same with this host's backup: ${path}`;
+  if (hasBackup(dataDir, peer)) {
+    // An interrupted run has written it.
+    const written = issued && [other, usual].find((path) => existsSync(path));
+    return written && beside(written);
+  }
+  const file = existsSync(usual) ? other : usual;
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const tls = readAgentSettings(context.env).settings?.tls;
@@ -42,6 +48,6 @@ export async function writeFirstBackup(
   }
   did(`wrote the backup ${file}`);
   return issued
-    ? `The same directory has a backup for restoring this host. Keep the backup secret too, and store a copy offline: ${file}`
+    ? beside(file)
     : `This backup restores this host if it is lost. Keep it secret, and store a copy offline: ${file}`;
 }

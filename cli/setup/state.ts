@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { configurationFailure, errorCode, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
-import type { Answers } from './answers.ts';
+import type { Answers, Issued } from './answers.ts';
 
 /** What an interrupted setup leaves, so that the next one goes on. Holds no secret; 0600 all the same. */
 export interface SetupState {
@@ -11,6 +11,8 @@ export interface SetupState {
   readonly answers: Answers;
   /** The host was not bootstrapped when that setup began. */
   readonly isNew?: boolean;
+  /** That setup issues the license here, so its last screen must tell the operator to save the root key. */
+  readonly issued?: Issued | undefined;
 }
 
 const FORMAT = 1;
@@ -24,6 +26,7 @@ export function readState(path: string): SetupState | undefined {
       startedAt: String(found['started_at']),
       answers: found['answers'],
       ...(found['is_new'] === true && { isNew: true }),
+      ...(isRow(found['issued']) && { issued: found['issued'] as unknown as Issued }),
     };
   } catch (error) {
     if (error instanceof SyntaxError || errorCode(error) === 'ENOENT') return undefined;
@@ -40,6 +43,7 @@ export function writeState(path: string, state: SetupState): void {
         started_at: state.startedAt,
         answers: state.answers,
         is_new: state.isNew || undefined,
+        issued: state.issued,
       },
       null,
       2,

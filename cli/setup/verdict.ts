@@ -73,6 +73,8 @@ export interface Outcome {
   /** The name of the reverse service that setup has made. */
   readonly reverse?: string | undefined;
   readonly proof?: Proof | undefined;
+  /** The advice on the root key, if this setup has issued the license. */
+  readonly rootKey?: string | undefined;
   /** The sentence about the first backup. */
   readonly backup?: Paragraph | undefined;
   /** Why the service was not applied. */
