@@ -109,6 +109,17 @@ export const SITES: Group = {
       load: async () => (await commands()).update,
     },
     {
+      name: 'sites rename',
+      changes: true,
+      summary: 'Rename a site, with the gateways and services that are named after it.',
+      description:
+        "Names that you chose yourself stay. To rename the site alone, use 'arctic sites update --name'.",
+      args: [SITE, { name: 'NAME', required: true, summary: 'The new name.' }],
+      examples: [{ line: 'arctic sites rename paris lyon', says: 'paris-hq becomes lyon-hq' }],
+      json: { api: 'Site' },
+      load: async () => (await import('../commands/site-rename.ts')).rename,
+    },
+    {
       name: 'sites delete',
       changes: true,
       aliases: ['sites rm', 'sites remove'],

@@ -14,6 +14,7 @@ import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
 import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
+import { renameParts } from '../../commands/sites/rename.ts';
 import { setLink } from '../../commands/sites/second-paths.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
@@ -170,7 +171,12 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
 
   app.put('/v1/sites/:id', { schema: { params: SiteParams, body: UpdateSiteBody } }, async (request) => {
-    await change(request, (transaction, at) => updateSite(transaction, request.params.id, request.body, at), {
+    function* decide(transaction: Transaction, at: DecisionContext) {
+      const id = yield* updateSite(transaction, request.params.id, request.body, at);
+      if (request.body.rename_parts) yield* renameParts(transaction, id, at);
+      return id;
+    }
+    await change(request, decide, {
       namedIn: (after, id) => namedSiteEvents(after, id, request.body),
     });
     return shown(request.params.id);

@@ -131,6 +131,12 @@ export const UpdateSiteBody = Type.Object(
   {
     ...SiteBody.properties,
     ...settingFields<ListEdits>(LIST_EDITS),
+    rename_parts: Type.Optional(
+      Type.Boolean({
+        description:
+          "With `name`: also rename the site's gateways and services that were named after it. Since 1.11.",
+      }),
+    ),
     take_networks: Type.Optional(
       Type.With(Networks, { description: 'Networks that move here from other sites. Since 1.11.' }),
     ),

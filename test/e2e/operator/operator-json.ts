@@ -137,6 +137,7 @@ const SITES: readonly JsonRun[] = [
   { command: 'sites update', argv: put('far', '--networks', '10.91.3.0/24,10.91.30.0/24') },
   { command: 'sites update', argv: put('far', '--remove-networks', '10.91.30.0/24') },
   { command: 'sites list' },
+  { command: 'sites rename', argv: put('far', 'far') },
   { command: 'access deny', argv: put('--from', 'near', '--to', 'far', '--ports', '23') },
   { command: 'access allow', argv: put('--from', '10.91.1.9', '--to', 'far', '--ports', '23') },
   { command: 'access list' },

@@ -1,0 +1,48 @@
+/** Gives a site's new name to the gateways and services that were named after it. Names that an operator chose stay. */
+import type { SiteId } from '../../../events/brand.ts';
+import type { Work } from '../../../events/slices.ts';
+import { freeName } from '../../../events/text/free-name.ts';
+import { linkName, linkServices } from '../../../projections/sites/links.ts';
+import type { Views } from '../../../projections/views.ts';
+import type { DecisionContext } from '../decision.ts';
+import { decideUpdatePeer, requirePeer } from '../peers.ts';
+import { decideUpdateService } from '../services.ts';
+import type { Transaction } from '../staged-views.ts';
+import { invalid, requireSite } from './lookup.ts';
+
+const MAX_NAME = 63;
+
+/** Replaces `old` where it is a whole word of the name, as in `paris`, `paris-2` and `gw.paris`. */
+function renamed(name: string, old: string, fresh: string): string {
+  const isEdge = (character = '') => !/[\p{L}\p{N}]/u.test(character);
+  for (let at = name.indexOf(old); at >= 0; at = name.indexOf(old, at + 1))
+    if (isEdge(name[at - 1]) && isEdge(name[at + old.length]))
+      return name.slice(0, at) + fresh + name.slice(at + old.length);
+  return name;
+}
+
+/** Run it after the transaction has renamed the site itself. */
+export function* renameParts({ base, views, add }: Transaction, id: SiteId, context: DecisionContext): Work {
+  const [before, after] = [requireSite(base, id), requireSite(views, id)];
+  for (const peer of after.gateways.map((one) => requirePeer(views, one))) {
+    const name = renamed(peer.name, before.name, after.name);
+    if ([...name].length > MAX_NAME)
+      throw invalid(
+        '/name',
+        `cannot rename gateway ${peer.name} to ${name}: a name has at most ${MAX_NAME} characters. Choose a shorter name.`,
+      );
+    yield* add(decideUpdatePeer(views, peer.id, { name }, context).events);
+  }
+  const taken = new Set(views.services.list().map(({ name }) => name));
+  for (const { service, entry, to } of linkServices(views)) {
+    const derivedIn = (state: Views) => linkName(state.peers.get(entry)?.name, state.sites().nameOf(to));
+    const [old, fresh] = [derivedIn(base), derivedIn(views)];
+    // A derived name that was taken has a number at its end.
+    if (old === fresh || ![service.name, service.name.replace(/-\d+$/, '')].includes(old)) continue;
+    taken.delete(service.name);
+    const name = freeName(fresh, (one) => taken.has(one));
+    taken.add(name);
+    yield* add(decideUpdateService(views, service.id, { name }, context).events);
+    yield;
+  }
+}
