@@ -58,6 +58,7 @@ export const FEATURES = {
   siteLinks: { since: '1.11.0', title: 'a standby hub and direct links' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
   pairCheck: { since: '1.11.0', title: 'the readiness check for a pair of gateways' },
+  timelineActors: { since: '1.11.0', title: "the timeline's filter by author" },
   siteRenames: { since: '1.11.0', title: 'renaming a site with its gateways and services' },
 } as const satisfies Record<string, { readonly since: string; readonly title: string }>;
 

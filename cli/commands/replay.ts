@@ -1,7 +1,9 @@
 import { EXIT } from '../../events/errors.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { printable } from '../../events/text/describe.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import type { Directory } from '../../projections/history/directory.ts';
-import type { ProjectionName } from '../../projections/projection-names.ts';
+import { DESIRED_NAMES, type ProjectionName } from '../../projections/projection-names.ts';
 import type { verifyFolds } from '../../projections/verify-log.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
@@ -16,6 +18,7 @@ import type { Input } from '../parse/input.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
 import { actorText } from '../text/event-line.ts';
 import { explainOlderAgent, noteLate, readEffective } from '../text/late-note.ts';
+import { changeLines } from './timeline.ts';
 
 /** Default time-out of requests that fold the whole log, at about 10 s for a million events. */
 const WHOLE_LOG_MS = 600_000;
@@ -130,10 +133,13 @@ export const replay: Run = async (context, input) => {
       notePastEnd(context, question.until, result.to);
       const marks = result.changes.flatMap((change) => [change, ...change.fields].map(({ event }) => event));
       const names = await actorNames(marks, source);
+      const story =
+        question.projection || context.output.format !== 'table' ? '' : await storyText(context, result);
       await context.output.either(
         result,
         () =>
-          differences(result, names, context.output.style) +
+          story +
+          differences(result, names, context.output.style, story !== '') +
           settingsText(result, context.output.style) +
           networksText(result, context.output.style) +
           effectLines(result, context),
@@ -155,6 +161,15 @@ export const replay: Run = async (context, input) => {
     source.close();
   }
 };
+
+/** The commands between the two points in time, as the timeline tells them. */
+async function storyText(context: Context, { from, to }: StateCompared): Promise<string> {
+  const [after = '', until = ''] = [from, to]
+    .map(({ last_change }) => last_change?.time ?? isoTime(0))
+    .sort();
+  const lines = after === until ? [] : await changeLines(context, after, until);
+  return lines.length === 0 ? '' : `${lines.join('\n')}\n\n`;
+}
 
 function verified(result: Verified, what: string, style: Style): string {
   const head = `${show(result, 'events')} events up to position ${show(result, 'position')} were replayed from the start.\n`;
@@ -238,14 +253,20 @@ const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Cont
     ? `\n${effectText(effect, output.style, clock.now(), false)}\n`
     : '';
 
-function differences(result: StateCompared, names: Names, style: Style): string {
+/** One network of a site changes the derived state of every service. Beyond this number, those differences are only counted. */
+const MAX_DERIVED = 4;
+
+/** @param isBrief the commands have been told */
+function differences(result: StateCompared, names: Names, style: Style, isBrief: boolean): string {
   const changes = result.changes;
   const head = style.dim(`from ${momentText(result.from)}\nto   ${momentText(result.to)}`);
   if (changes.length === 0)
     return `${head}\nNo difference${(result.settings ?? result.networks) ? ' in the cluster' : ''}.\n`;
   const lines = [head];
   let section = '';
-  for (const change of changes) {
+  const derived = changes.filter(({ projection }) => DESIRED_NAMES.some((name) => name === projection));
+  const counted = new Set(isBrief && derived.length > MAX_DERIVED ? derived : []);
+  for (const change of changes.filter((one) => !counted.has(one))) {
     const projection = show(change, 'projection');
     if (projection !== section) lines.push('', style.bold(`${projection}:`));
     section = projection;
@@ -265,6 +286,11 @@ function differences(result: StateCompared, names: Names, style: Style): string 
       lines.push(`      ${show(field, 'field')}${was}${valueText(value)}`, `        ${by(field.event)}`);
     }
   }
+  if (counted.size > 0) lines.push('');
+  for (const [name, { length }] of groupBy(counted, ({ projection }) => projection))
+    lines.push(
+      `${style.bold(`${name}:`)} ${length} ${length === 1 ? 'difference' : 'differences'}; see --projection ${name}`,
+    );
   const count = (kind: string): number => changes.filter((change) => change.kind === kind).length;
   lines.push('', `${count('added')} added, ${count('changed')} changed, ${count('removed')} removed`);
   return `${lines.join('\n')}\n`;

@@ -2,22 +2,26 @@
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
-import { collect } from '../../projections/verdict/collect.ts';
+import { REQUEST_MS } from '../../projections/history/site-changes.ts';
+import { collect, type Query } from '../../projections/verdict/collect.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import { timelineOf } from '../../projections/verdict/timeline.ts';
 import type { ClusterTimeline } from '../../src/api/schemas/past.ts';
 import type { Immutable } from '../answers.ts';
+import type { Client } from '../client/client.ts';
+import { requireSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
-import { usageFailure } from '../failure.ts';
+import { Failure, Refusal, usageFailure } from '../failure.ts';
 import { pastSource } from '../members/past.ts';
 import { printable } from '../output/terminal.ts';
-import type { Range } from '../parse/filters.ts';
+import { findOn, type Range, readName } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { entry } from '../text/story.ts';
 import { timelineLines } from '../text/timeline.ts';
 
-export const FILTERS = ['service', 'site', 'network'] as const;
+export const FILTERS = ['service', 'site', 'network', 'actor'] as const;
 const DEFAULT_ENTRIES = 200;
 const MAX_NAMES = 5;
 const UNMATCHED = {
@@ -26,6 +30,37 @@ const UNMATCHED = {
   network: 'no route has ever covered',
 };
 
+/** Only changes have an author, and every member knows them, so no member is asked. */
+const collectChanges = (client: Client, query: Query) =>
+  collect({ outline: pastSource(client).outline, records: async () => new Map() }, query);
+
+/** The lines of the changes that were made after one time, and up to another. Empty if the agent has no timeline for this caller. */
+export async function changeLines(
+  context: Context,
+  after: string,
+  until: string,
+): Promise<readonly string[]> {
+  try {
+    // A request that had begun by then must not appear with its last events.
+    const since = isoTime(Math.max(0, Date.parse(after) - REQUEST_MS));
+    const collected = await collectChanges(await context.hostClient(), {
+      since,
+      until,
+      limit: DEFAULT_ENTRIES,
+    });
+    const { entries, is_complete } = timelineOf(collected);
+    const lines = timelineLines(
+      { entries: entries.filter(({ time }) => time > after) },
+      context.output,
+      false,
+    );
+    return is_complete ? lines : [`These are the newest ${DEFAULT_ENTRIES} changes.`, ...lines];
+  } catch (error) {
+    if (error instanceof Failure) return [];
+    throw error;
+  }
+}
+
 export async function timeline(context: Context, input: Input, range: Range): Promise<number> {
   const { since, until } = range;
   if (since !== undefined && until !== undefined && !isPosition(since) && !isPosition(until) && since > until)
@@ -33,7 +68,15 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
   const limit = input.number('limit') ?? DEFAULT_ENTRIES;
   const [service, site, network] = FILTERS.map((name) => input.text(name));
   const client = await context.hostClient();
-  const collected = await collect(pastSource(client), { ...range, limit, service, site, network });
+  const actor = await readName(context, input, 'actor', findOn(client));
+  const query = { ...range, limit, service, site, network, actor };
+  const collected =
+    actor === undefined
+      ? await collect(pastSource(client), query)
+      : await collectChanges(client, query).catch(async (error: unknown) => {
+          if (error instanceof Refusal && error.status === 400) await requireSites(client, 'timelineActors');
+          throw error;
+        });
   const answer = timelineOf(collected, limit);
 
   function describe(): string {

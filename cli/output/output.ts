@@ -127,7 +127,7 @@ export function fold(text: string, width: number, indent = ''): string {
   let line = '';
   const words = text.replaceAll(QUOTED_COMMAND, (command) => command.replaceAll(' ', '\u00a0')).split(' ');
   for (const word of words) {
-    if (line !== '' && line.length + 1 + word.length > width - indent.length) {
+    if (line !== '' && displayWidth(line) + 1 + displayWidth(word) > width - indent.length) {
       lines.push(line);
       line = word;
     } else line = line === '' ? word : `${line} ${word}`;

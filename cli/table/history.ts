@@ -42,7 +42,7 @@ export const RECENT: Flag = {
   ...SINCE,
   summary: 'Show changes since this time or log position (default: the last hour).',
 };
-const ACTOR: Flag = {
+export const ACTOR: Flag = {
   name: 'actor',
   type: 'text',
   value: 'NAME',

@@ -1,5 +1,5 @@
 import type { Group } from '../command.ts';
-import { ALL_MEMBERS, DB, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
+import { ACTOR, ALL_MEMBERS, DB, RECENT, SINCE, TIMES, UNTIL } from './history.ts';
 
 export const STATUS: Group = {
   name: 'status',
@@ -116,7 +116,7 @@ export const HISTORY: Group = {
       summary: 'Show what happened in the cluster, or the past of one object.',
       description:
         'Without THING, shows the timeline of the cluster: changes with their author and reason, incidents, ' +
-        'drift and repairs, one line each. It covers the last 24 hours, unless you give --since or --at. ' +
+        'drift and repairs. It covers the last 24 hours, unless you give --since or --at. ' +
         'With THING, lists the changes to one object, even if the object was deleted. For a network, the output ' +
         'first shows which clients could reach the network, and who gave them access. For a service or ' +
         'network, the output also lists incidents: periods in which traffic was bypassed, rejected, ' +
@@ -153,9 +153,14 @@ export const HISTORY: Group = {
           summary: 'Narrow the timeline to this network or IP address.',
         },
         {
+          ...ACTOR,
+          summary:
+            "Narrow the timeline to the changes of one author: a credential, a peer on which they were made, 'system' or 'recovery'.",
+        },
+        {
           name: 'details',
           type: 'boolean',
-          summary: "Show the timeline's whole sentences, every event of a change, and each host's report.",
+          summary: "Show the events of each change, and each host's report of an incident.",
         },
         SINCE,
         UNTIL,

@@ -68,6 +68,7 @@ const SLOW = [
   'simulation/cluster/plaintext',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
+  'simulation/cluster/site-timeline',
   'simulation/cluster/sites',
   'simulation/cluster/timeline',
   'simulation/convergence',

@@ -10,6 +10,7 @@ import { Fold } from '../fold.ts';
 import { applyChange } from './change.ts';
 import { eventAt, type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 import { type Contested, createRemarks } from './remarks.ts';
+import { mayChangeSites, siteChangesIn } from './site-changes.ts';
 
 /** Entries of the list. */
 const MOST = 50;
@@ -107,19 +108,31 @@ export function createRecentChanges(log: History, nameOf: NameOf, contested: Con
     }
     const changes: (LifeEvent & { similar: number })[] = [];
     const { inStory } = createRemarks(log, nameOf);
-    for (const { position, events } of tally.runs) {
+    const runs = tally.runs.flatMap(({ position, events }) => {
       const event = eventAt(log, position);
-      if (event !== undefined)
-        changes.push({
-          ...tellChange(log, event, nameOf),
-          ...inStory(event, contested(event)),
-          similar: events - 1,
-        });
+      return event ? { event, similar: events - 1 } : [];
+    });
+    const requestOf = ({ event }: (typeof runs)[number]) => `${event.origin} ${event.correlation_id}`;
+    const keys = new Map(
+      runs.filter(({ event }) => mayChangeSites(event)).map((run) => [requestOf(run), run.event]),
+    );
+    const ofSites = yield* siteChangesIn(log, nameOf, [...keys.values()]);
+    for (const run of runs) {
+      const { event, similar } = run;
+      const key = keys.get(requestOf(run));
+      const ofSite = key && ofSites.get(key);
+      const isCovered = ofSite?.covers(event);
+      if (isCovered && event !== key) continue;
+      changes.push({
+        ...tellChange(log, event, nameOf),
+        ...inStory(event, contested(event)),
+        ...(ofSite && isCovered ? { text: ofSite.text, similar: 0 } : { similar }),
+      });
       yield;
     }
     return {
       changes: changes.sort((a, b) => b.time.localeCompare(a.time)),
-      change_count: tally.count,
+      change_count: tally.count - (runs.length - changes.length),
       all_counted: high <= after,
     };
   };

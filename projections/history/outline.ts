@@ -24,6 +24,7 @@ import { concerned, eventAt, type History, isDefaultOfNewRoutes } from './life.t
 import type { PeriodLog } from './periods.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 import { rosterIn } from './roster.ts';
+import { mayChangeSites, REQUEST_MS, type SiteChange, siteChangesIn } from './site-changes.ts';
 
 export interface OutlineSource {
   readonly log: History & PeriodLog;
@@ -42,19 +43,24 @@ export interface OutlineQuestion {
   readonly service?: string | undefined;
   readonly site?: string | undefined;
   readonly network?: Cidr | undefined;
+  /** The ID or name of a credential or peer, or a kind of actor. */
+  readonly actor?: string | undefined;
 }
 
 const DAY_MS = 86_400_000;
 /** The events of a change that are put into words, and the things that it names. */
 const MAX_TOLD = 6;
 const MAX_ABOUT = 100;
-/** The events of one request are no further apart. */
-const REQUEST_MS = 5_000;
+/** The events of a request that are kept for a change of the sites: enough for a new hub of 500 sites. */
+const MAX_KEPT = 10_000;
 const PAGE = 32;
 
 /** The agents make these changes by themselves, and an operator wants to see them all the same. */
 const NOTABLE =
   /^(peer\.(admitted|left|removed|forked|moved|gateway_activated)|(service|route|site|access|history)\.)/;
+
+/** A typo in the second network of a command must show too. */
+const NAMES_TRAFFIC = /^route\.(\w*added|updated|deleted)$|^access\./;
 
 const isRoutine = ({ type, actor }: StoredEvent): boolean =>
   /^cluster\.lock_|^peer\.history_pinned$/.test(type) || (actor.kind === 'system' && !NOTABLE.test(type));
@@ -110,6 +116,8 @@ interface Request {
   readonly told: StoredEvent[];
   readonly about: Set<string>;
   count: number;
+  /** All that were read, up to a limit. */
+  readonly events: StoredEvent[];
 }
 
 /** The number of events directly before this one that belong to its request. */
@@ -159,11 +167,12 @@ function* requestsIn(
       const isSame =
         next?.correlation_id === event.correlation_id && timeOf(next.hlc) - timeOf(event.hlc) <= REQUEST_MS;
       if (!request || !isSame) {
-        request = { told: [], about: new Set(), count: 0 };
+        request = { told: [], about: new Set(), count: 0, events: [] };
         latest.set(event.origin, request);
         if (requests.push(request) > limit) return requests;
       }
       request.count += 1;
+      if (request.events.length < MAX_KEPT || mayChangeSites(event)) request.events.push(event);
       if (request.told.push(event) > MAX_TOLD) request.told.shift();
       for (const id of [event.entity, serviceOf(log, event)])
         if (/^(svc|peer)_/.test(id) && request.about.size < MAX_ABOUT) request.about.add(id);
@@ -186,33 +195,60 @@ function* changesOf(
   { log, contested }: OutlineSource,
   nameOf: NameOf,
   requests: readonly Request[],
+  isOfSite: boolean,
 ): Work<Change[]> {
   const { inStory } = createRemarks(log, nameOf);
+  function remarkOn(event: StoredEvent): string {
+    const [lost] = inStory(event, contested(event)).lost ?? [];
+    return lost ? ` (${isVoid(lost) ? lost.reason : 'lost a conflict'})` : '';
+  }
   function tell(event: StoredEvent) {
     const told = tellChange(log, event, nameOf);
-    const [lost] = inStory(event, contested(event)).lost ?? [];
-    const remark = lost ? ` (${isVoid(lost) ? lost.reason : 'lost a conflict'})` : '';
     // A bundle withholds the license document.
     const isLicense = event.type === 'license.installed' && isChecked(log.check(event));
-    return { ...told, text: `${isLicense ? 'license installed' : told.text}${remark}` };
+    return { ...told, text: `${isLicense ? 'license installed' : told.text}${remarkOn(event)}` };
+  }
+  // One event stands for each request. A site's filter may have let only the events of its services pass, as for a new hub.
+  const keys = requests.map(
+    ({ events }) => events.findLast(mayChangeSites) ?? (isOfSite ? events[0] : undefined),
+  );
+  const ofSites = yield* siteChangesIn(
+    log,
+    nameOf,
+    keys.flatMap((key) => key ?? []),
+  );
+  /** The sentence of a request, and the number of the events that it leaves out. */
+  function headline({ told, events, count }: Request, ofSite: SiteChange | undefined) {
+    const rest = (ofSite ? events.filter((one) => !ofSite.covers(one)) : told).toReversed();
+    const left = ofSite ? count - (events.length - rest.length) : count;
+    const named = rest.filter(
+      (one, index) => index === 0 || (left <= MAX_TOLD && NAMES_TRAFFIC.test(one.type)),
+    );
+    const remarks = ofSite
+      ? events.filter((one) => mayChangeSites(one) && ofSite.covers(one)).map(remarkOn)
+      : [];
+    const texts = [
+      ofSite ? ofSite.text + (remarks.find(Boolean) ?? '') : [],
+      named.map((one) => tell(one).text),
+    ];
+    return { text: texts.flat().join('; '), more: left - named.length };
   }
   const changes: Change[] = [];
-  for (const { told, about, count } of requests.toReversed()) {
+  for (const [index, request] of [...requests.entries()].reverse()) {
+    const { told, about, count } = request;
     const [first, ...others] = told.toReversed();
     if (first === undefined) continue;
     const head = tell(first);
+    const key = keys[index];
+    const ofSite = key && ofSites.get(key);
     // The former values cost a fold for each event, so a bulk change goes without them.
     const details = others.map((one) =>
       count > MAX_TOLD ? tellEvent(log.check(one), nameOf) : tell(one).text,
     );
+    const untold = count > MAX_TOLD ? [`and ${count - MAX_TOLD} more events`] : [];
     changes.push({
-      ...{
-        time: head.time,
-        type: head.type,
-        text: head.text,
-        details,
-        more: count - 1,
-      },
+      ...{ time: head.time, type: head.type, ...headline(request, ofSite) },
+      details: ofSite ? [head.text, ...details, ...untold] : details,
       author: { name: head.actor_name, host: head.origin_name, address: head.actor.address },
       reason: head.reason ?? null,
       about: [...about].sort(),
@@ -240,7 +276,11 @@ export async function outlineOf(source: OutlineSource, question: OutlineQuestion
     event.type === 'peer.admitted' &&
     !dataOf(log, event).readmits?.length &&
     (joined.get(event.entity) ?? '') < (joined.get(event.origin) ?? '');
-  const wants = (event: StoredEvent) => !isCounterpart(event) && filters.every((one) => one.wants(event));
+  const author = question.actor && (await directory.idOf(question.actor, 'actor'));
+  const isByAuthor = ({ actor, origin }: StoredEvent): boolean =>
+    !author || [actor.id ?? actor.kind, origin].includes(author);
+  const wants = (event: StoredEvent) =>
+    isByAuthor(event) && !isCounterpart(event) && filters.every((one) => one.wants(event));
   const requests =
     limit === 0
       ? []
@@ -254,7 +294,10 @@ export async function outlineOf(source: OutlineSource, question: OutlineQuestion
     ...range,
     roster,
     foci: filters.map(({ wants: _, ...focus }) => focus),
-    changes: await inSlices(changesOf(source, directory.nameOf, requests.slice(0, limit)), signal),
+    changes: await inSlices(
+      changesOf(source, directory.nameOf, requests.slice(0, limit), question.site !== undefined),
+      signal,
+    ),
     has_older_changes: requests.length > limit,
   };
 }

@@ -15,6 +15,7 @@ export interface Query {
   readonly service?: string | undefined;
   readonly site?: string | undefined;
   readonly network?: string | undefined;
+  readonly actor?: string | undefined;
 }
 
 /** The events of one request. */
@@ -22,7 +23,7 @@ export interface Change {
   readonly time: string;
   readonly type: string;
   readonly text: string;
-  /** The sentences of the first few further events, and the number of all of them. */
+  /** The sentences of its first few events, and the number of the events that `text` leaves out. */
   readonly details: readonly string[];
   readonly more: number;
   readonly author: { readonly name: string; readonly host: string; readonly address: string | null };

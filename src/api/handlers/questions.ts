@@ -116,6 +116,9 @@ const OutlineQuery = Type.Object(
       text('Only the changes of the site or peer with this name or ID, and of its services.'),
     ),
     network: Network,
+    actor: Type.Optional(
+      text('Only the changes that this credential has made, or that were made on this peer. Since 1.11.'),
+    ),
   },
   strict,
 );

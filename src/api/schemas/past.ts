@@ -84,7 +84,10 @@ export const Outline = Type.Object(
           type: Type.String(),
           text: Type.String(),
           details: Texts('The next few events of the same request.'),
-          more: Type.Integer({ minimum: 0, description: 'The number of further events in the request.' }),
+          more: Type.Integer({
+            minimum: 0,
+            description: 'The number of events in the request that `text` leaves out.',
+          }),
           author: Author,
           reason: Nullable(Type.String()),
           about: Texts(

@@ -88,14 +88,10 @@ const said = await withSimulatedCluster(star(2), 1, async (cluster, world) => {
 t.comment(said.screen);
 const faultsIn = ({ entries }) => entries.filter(({ kind }) => kind !== 'change');
 
-t.test('each fault is one line, within 100 columns', async (t) => {
+t.test('each fault is one line in a pipe', async (t) => {
   const lines = said.screen.trimEnd().split('\n');
-  t.same(
-    lines.filter((line) => line.length > 100),
-    [],
-  );
   const expected = [
-    /change +hq-admin: route 1 of shop: destination now 10\.99\.0\.0\/24 -- CHG-1042/,
+    /change +hq-admin: route 1 of shop changed: destination from \S+ to 10\.99\.0\.0\/24 -- CHG-1042 move the servers$/,
     /incident +on paris: no route for any -> 10\.91\.1\.10\/32.* \(2\d s\); NOT encrypted: shop/,
     /change +hq-admin: route 1 of shop.* 10\.91\.1\.10\/32/,
     /incident +branch-2 was down: agent crashed \(\d+ s\)/,

@@ -1,0 +1,205 @@
+/** Tells a request by what it did to the sites, such as `site paris: +10.1.20.0/24`. Its first event seldom says that. */
+import type { PeerId, ServiceId } from '../../events/brand.ts';
+import { CATALOGUE } from '../../events/catalogue.ts';
+import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
+import { isChecked } from '../../events/gate/gate.ts';
+import { groupBy } from '../../events/group-by.ts';
+import { ADDS_ROUTE } from '../../events/log/outline.ts';
+import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
+import type { Work } from '../../events/slices.ts';
+import { describeEvent, type NameOf, printable } from '../../events/text/describe.ts';
+import { labelOf, valueText } from '../../events/text/narration.ts';
+import { timeOf } from '../../events/time/hlc.ts';
+import { Fold } from '../fold.ts';
+import { linkPriority } from '../sites/links.ts';
+import { hasDeparted } from '../sites/view.ts';
+import type { SitesView, SiteView, Views } from '../views.ts';
+import type { History } from './life.ts';
+
+/** The events of one request are no further apart. */
+export const REQUEST_MS = 5_000;
+
+export interface SiteChange {
+  readonly text: string;
+  /** Whether the text stands for this event of the request. */
+  covers(event: StoredEvent): boolean;
+}
+
+const FOLDED = Object.keys(CATALOGUE).filter((type) => /^(peer|site)\./.test(type));
+/** The state of a site shows what these events did. Every other event of a site is told in its own words. */
+const OF_STATE = new Set<string>([
+  ...['site.created', 'site.updated', 'site.deleted', 'site.networks_blocked'],
+  ...['peer.site_set', 'peer.client_networks_set'],
+  ...ADDED_SITE_SETTINGS.map(({ added }) => added.event),
+]);
+/** Part of a gateway's arrival or departure. */
+const OF_MEMBERSHIP = ['peer.admitted', 'peer.removed', 'peer.left', 'peer.limited'];
+
+export const mayChangeSites = ({ type }: StoredEvent): boolean =>
+  /^site\.|^peer\.(site_set|client_networks_set|removed|left)$/.test(type);
+
+const signed = (before: readonly string[], after: readonly string[], label = ''): readonly string[] => [
+  ...after.filter((one) => !before.includes(one)).map((one) => `+${label}${one}`),
+  ...before.filter((one) => !after.includes(one)).map((one) => `-${label}${one}`),
+];
+
+function gatewayTexts(
+  before: readonly PeerId[],
+  after: readonly PeerId[],
+  peers: Views['peers'],
+  name: NameOf,
+) {
+  const gone = before.filter((id) => !after.includes(id));
+  const come = after.filter((id) => !before.includes(id));
+  const [old, successor] = [gone[0], come[0] && peers.get(come[0])];
+  if (old && successor && gone.length + come.length === 2)
+    return [
+      `gateway ${name(old)} replaced by ${name(old) === name(successor.id) ? 'a new host' : name(successor.id)} at ${successor.address}`,
+    ];
+  return [
+    ...come.map((id) => `+gateway ${name(id)}`),
+    ...gone.map((id) => {
+      const peer = peers.get(id);
+      if (peer === undefined || !hasDeparted(peer)) return `-gateway ${name(id)}`;
+      return `gateway ${name(id)} ${peer.membership === 'left' ? 'left' : 'removed from'} the cluster`;
+    }),
+  ];
+}
+
+const EMPTY = { networks: [], gateways: [], shared_address: null };
+
+function siteText(
+  before: SiteView | undefined,
+  after: SiteView | undefined,
+  peers: Views['peers'],
+  name: NameOf,
+): string | undefined {
+  if (after === undefined)
+    return (
+      before &&
+      [`site ${name(before.id)} deleted`, signed(before.networks, []).join(', ') || []].flat().join(': ')
+    );
+  const old: Partial<SiteView> & Pick<SiteView, keyof typeof EMPTY> = before ?? EMPTY;
+  const parts = [
+    ...signed(old.networks, after.networks),
+    ...ADDED_SITE_SETTINGS.flatMap(({ field, kind }) => {
+      const [was, is] = [old[field], after[field]];
+      if (kind === 'networks') return signed(was ?? [], is ?? [], `${labelOf(field).replace(/s$/, '')} `);
+      return String(was) === String(is) ? [] : `${labelOf(field)} ${valueText(field, is, name)}`;
+    }),
+    ...gatewayTexts(old.gateways, after.gateways, peers, name),
+    ...(old.shared_address === after.shared_address
+      ? []
+      : [`shared address ${after.shared_address ?? 'none'}`]),
+  ];
+  const isRenamed = before !== undefined && before.name !== after.name;
+  const head = isRenamed
+    ? `site ${before.name} renamed to ${after.name}`
+    : `site ${name(after.id)}${before ? '' : ' created'}`;
+  return parts.length > 0 ? `${head}: ${parts.join(', ')}` : isRenamed || !before ? head : undefined;
+}
+
+/** One request, while its events are folded. */
+interface Draft {
+  readonly before: SitesView;
+  readonly sites: Set<string>;
+  /** Includes removed peers that still held a site's networks. */
+  readonly leavers: Set<string>;
+  readonly own: AnyEvent[];
+}
+
+/** Whether the event belongs to the upkeep of a service between sites, which every change of a gateway brings. */
+function createUpkeepTest(log: History): (event: AnyEvent) => boolean {
+  const known = new Map<string, boolean>();
+  return ({ type, entity, data }) => {
+    if (!/^(service|route)\./.test(type)) return false;
+    if (type === 'service.updated' && Object.keys(data).some((key) => !/^(name|target_peer_id)$/.test(key)))
+      return false;
+    const service = ('service_id' in data ? data.service_id : entity) as ServiceId;
+    if (!known.has(service)) {
+      const [first] = log.read({ types: ADDS_ROUTE, service, limit: 1 });
+      known.set(
+        service,
+        first?.type === 'route.site_added' && first.data.priority <= linkPriority({ is_direct: true }),
+      );
+    }
+    return known.get(service) === true;
+  };
+}
+
+/**
+ * Compares the sites before and after each request, in one pass over the events of peers and sites. A request that has changed no
+ * site, such as one that lost a conflict, is not in the result.
+ * @param requests each by one of its events
+ */
+export function* siteChangesIn(
+  log: History,
+  nameOf: NameOf,
+  requests: readonly StoredEvent[],
+): Work<ReadonlyMap<StoredEvent, SiteChange>> {
+  const changes = new Map<StoredEvent, SiteChange>();
+  if (requests.length === 0 || log.read({ types: ['site.created'], limit: 1 }).length === 0) return changes;
+  const name = (id: string): string => nameOf(id) ?? id;
+  const isUpkeep = createUpkeepTest(log);
+  const fold = new Fold(log.claims());
+
+  function changeOf({ before, sites, leavers, own }: Draft): SiteChange | undefined {
+    const after = fold.sites();
+    const pairs = [...sites].map((id) => [before.get(id), after.get(id)] as const);
+    const texts = pairs.flatMap(([was, is]) => siteText(was, is, fold.peers, name) ?? []);
+    if (texts.length + own.length === 0) return undefined;
+    const hasNewServices =
+      own.some(({ type }) => type !== 'site.networks_released') ||
+      pairs.some(([was, is]) => was?.name !== is?.name || String(was?.gateways) !== String(is?.gateways));
+    const gateways = new Set([...leavers, ...pairs.flat().flatMap((site) => site?.gateways ?? [])]);
+    return {
+      text: printable([...texts, ...own.map((event) => describeEvent(event, nameOf))].join('; ')),
+      covers(stored) {
+        const event = log.check(stored);
+        if (!isChecked(event)) return false;
+        const { type, entity, data } = event;
+        if (type.startsWith('site.') || (OF_STATE.has(type) && gateways.has(entity))) return true;
+        if (!hasNewServices) return false;
+        const isRename = type === 'peer.updated' && Object.keys(data).join() === 'name';
+        if (isRename || OF_MEMBERSHIP.includes(type)) return gateways.has(entity);
+        return type === 'invitation.used' || isUpkeep(event);
+      },
+    };
+  }
+
+  const keyOf = ({ origin, correlation_id }: StoredEvent | AnyEvent): string => `${origin} ${correlation_id}`;
+  const wanted = groupBy(requests, keyOf);
+  /** A client may give several requests one ID, so the nearest one counts. */
+  function requestOf(event: AnyEvent): StoredEvent | undefined {
+    const distance = ({ hlc }: StoredEvent): number => Math.abs(timeOf(hlc) - timeOf(event.hlc));
+    const [nearest] = wanted.get(keyOf(event))?.toSorted((a, b) => distance(a) - distance(b)) ?? [];
+    return nearest && distance(nearest) <= REQUEST_MS ? nearest : undefined;
+  }
+  const drafts = new Map<StoredEvent, Draft>();
+  let open: StoredEvent | undefined;
+  function close(): void {
+    const change = open && changeOf(drafts.get(open) as Draft);
+    if (open && change) changes.set(open, change);
+  }
+  for (const page of log.pages({ types: FOLDED, stream: 'config' })) {
+    for (const event of page) {
+      const request = requestOf(event);
+      if (request !== open) close();
+      open = request;
+      const draft: Draft | undefined =
+        request &&
+        (drafts.get(request) ?? { before: fold.sites(), sites: new Set(), leavers: new Set(), own: [] });
+      const siteOf = () => fold.peers.get(event.entity as PeerId)?.site_id;
+      const former = draft && siteOf();
+      fold.apply(event);
+      if (!request || !draft) continue;
+      drafts.set(request, draft);
+      if (former && siteOf() !== former) draft.leavers.add(event.entity);
+      for (const id of [former, siteOf(), event.entity]) if (id?.startsWith('site_')) draft.sites.add(id);
+      if (event.type.startsWith('site.') && !OF_STATE.has(event.type)) draft.own.push(event);
+    }
+    yield;
+  }
+  close();
+  return changes;
+}
