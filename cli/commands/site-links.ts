@@ -62,7 +62,8 @@ async function carriageOf(client: Client, from: Site, to: Site) {
     const direct = carried.find(({ peer_id = '' }) => to.gateway_ids.includes(peer_id));
     if (answers.every((one) => one === undefined)) break;
     seen = { isDirect: direct !== undefined, roundTripMs: direct?.round_trip_ms ?? null };
-    proofs = direct ? proofs + 1 : 0;
+    // An entry of 1.10 names its first exit until that has failed for some seconds, so only a round trip proves the path.
+    proofs = seen.roundTripMs === null ? 0 : proofs + 1;
   }
   return seen;
 }
