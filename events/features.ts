@@ -56,6 +56,7 @@ export const FEATURES = {
   hubWithoutLan: { since: '1.11.0', title: 'a hub without networks' },
   tunneledTcp: { since: '1.11.0', title: 'TCP through the tunnel' },
   siteLinks: { since: '1.11.0', title: 'a standby hub and direct links' },
+  sparseSessions: { since: '1.11.0', title: 'branches without a session with each other' },
   addressHints: { since: '1.11.0', title: "hints for a peer's address" },
   pairCheck: { since: '1.11.0', title: 'the readiness check for a pair of gateways' },
   timelineActors: { since: '1.11.0', title: "the timeline's filter by author" },

@@ -101,7 +101,11 @@ const grouped = <T extends { readonly name: string }>(
 
 function peerSection(peers: Cluster['peers']): Section {
   const others = peers.filter(({ is_local }) => !is_local);
-  const entries = grouped(others, ['unreachable', 'pending', 'active'], ({ state }) => state);
+  const entries = grouped(
+    others,
+    ['unreachable', 'pending', 'unknown', 'active'],
+    ({ state, reason_code }) => (reason_code === 'unreported' ? 'unknown' : state),
+  );
   return { title: 'Peers', entries, more: 'peers list' };
 }
 

@@ -11,6 +11,7 @@ const TEXTS = {
   too_large: 'answer too large',
   not_arctic: 'the address does not answer like an Arctic agent',
   silent: 'it does not answer',
+  unreported: 'this host keeps no session with it, and no full member reports its state',
   unverified: 'its answers do not verify',
   stopped: 'the peer announced that it stops',
   receives_nothing: "it responds, but does not receive this host's changes",

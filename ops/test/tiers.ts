@@ -81,6 +81,7 @@ const SLOW = [
   'simulation/repair',
   'simulation/roles',
   'simulation/silence',
+  'simulation/sparse',
   'simulation/throttle',
   'simulation/trimmed',
   'simulation/tunnel',

@@ -156,6 +156,10 @@ const State = Type.Object({
       behind: Type.Optional(Type.Array(PeerIdField, { maxItems: 1_000 })),
     }),
   ),
+  /** From a full member: the digest of its list of members, and two bits for each of them (machine/reports.ts). */
+  report: Type.Optional(
+    Type.Object({ members: Type.String({ pattern: '^[0-9a-f]{16}$' }), states: bytesField(25_000) }),
+  ),
 });
 export type State = Static<typeof State>;
 

@@ -186,6 +186,11 @@ export const MOST_MISSED = 64;
 /** An unreachable peer is tried again this often, ms: a healed partition gives no other sign. */
 export const retryUnreachable = (heartbeat: number): number => 6 * heartbeat;
 
+/** Limited members with which a limited member compares its log in each of those rounds, while it reaches no full member. */
+export const VISITS = 3;
+/** How long a session that the pair does not need outlasts its last message, ms: two of those rounds. */
+export const visitLifetime = (heartbeat: number): number => 2 * retryUnreachable(heartbeat);
+
 /** While connections wait for a silent peer it is tried this often, ms: as often as the TCP engine dials it. */
 export const HURRY_EVERY = 1_000;
 /** Such pings under way at once. With the regular one they fill the transport's four connections to an endpoint. */

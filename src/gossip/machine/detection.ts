@@ -21,8 +21,9 @@ import { faultReason } from './ways.ts';
 export interface DetectionDeps {
   readonly machine: Pick<MachineDeps, 'clock' | 'random' | 'views'>;
   readonly links: ReadonlyMap<PeerId, Link>;
-  /** Requests can be sent to it. */
-  readonly connected: (link: Link) => boolean;
+  readonly peerCount: () => number;
+  /** Requests can be sent to it, and it keeps a session with the target. */
+  readonly canProbe: (link: Link, target: Link) => boolean;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** A way through a third member is known, and is enough. */
   readonly isIndirect: (link: Link) => boolean;
@@ -75,7 +76,7 @@ export function createDetection(
   /** SWIM: others may reach the peer although we do not. Their answer comes as `probed`. */
   const probeIndirectly = (link: Link): void => {
     const candidates = [...links.values()].filter(
-      (one) => one !== link && one.state === 'active' && deps.connected(one),
+      (one) => one !== link && one.state === 'active' && deps.canProbe(one, link),
     );
     for (const one of sample(candidates, INDIRECT_PROBES, () => random.fraction()))
       deps.call(one, { kind: 'probe', target: link.peer }, (result) => {
@@ -110,7 +111,7 @@ export function createDetection(
       if (link.state === 'unreachable') return;
       const since = beginSuspicion(link);
       const possible = [...links.keys()].filter((peer) => peer !== link.peer && mayConfirm(peer)).length;
-      const limit = suspicionTimeout(heartbeat, links.size + 1, {
+      const limit = suspicionTimeout(heartbeat, deps.peerCount() + 1, {
         possible,
         given: confirmedBy.get(link)?.size ?? 0,
       });
@@ -145,7 +146,7 @@ export function createDetection(
     },
     patience: () => 1 + health,
     pause(link) {
-      const many = Math.max(1, Math.ceil(links.size / PUSH_ALL_LIMIT));
+      const many = Math.max(1, Math.ceil(deps.peerCount() / PUSH_ALL_LIMIT));
       return link.state === 'unreachable'
         ? retryUnreachable(heartbeat)
         : heartbeat * Math.max(many, 1 + health);

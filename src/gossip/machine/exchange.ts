@@ -22,6 +22,8 @@ import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, lagOf, tipsOf } from './history.ts';
 import type { Intake } from './intake.ts';
 import { type Link, partners, sample } from './links.ts';
+import type { Pairing } from './pairing.ts';
+import type { Reports } from './reports.ts';
 import type { Rest } from './rest.ts';
 import type { Rewinds } from './rewind.ts';
 import type { Tip } from './tips.ts';
@@ -36,6 +38,9 @@ export interface ExchangeDeps extends Omit<TransferDeps, 'withholds'> {
   readonly pushAllLimit: number;
   readonly heartbeat: number;
   readonly hearsay: Pick<Hearsay, 'stateFor' | 'told'>;
+  readonly reports: Pick<Reports, 'stateFor' | 'told'>;
+  readonly pairing: () => Pairing;
+  readonly peerCount: () => number;
   readonly rewinds: Pick<Rewinds, 'stateFor' | 'told'>;
   /** A peer has returned events of this host that its log lacked. */
   readonly onReturned: () => void;
@@ -107,6 +112,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     projection: projectionDigest(),
     ...(unwritable ? { unwritable } : {}),
     ...deps.hearsay.stateFor(link),
+    ...deps.reports.stateFor(link),
     ...deps.rewinds.stateFor(link),
     ...standbysFor(link),
   });
@@ -115,6 +121,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     const now = deps.machine.clock.monotonic();
     link.remote = remote;
     deps.hearsay.told(link, remote);
+    deps.reports.told(link, remote);
     deps.rewinds.told(link, remote);
     deps.machine.standbys?.receive(link.peer, remote.standbys ?? []);
     if (remote.digest === history.digest()) {
@@ -356,7 +363,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   /** Lets the peer pull at its own pace, unless it has never dialled this host, or not since an earlier offer. */
   const supply = (link: Link, vector: Vector, done: () => void): void => {
     const now = deps.machine.clock.monotonic();
-    const ignoresOffers = now - (link.offeredAt ?? now) >= offerPatience(deps.heartbeat, links.size);
+    const ignoresOffers = now - (link.offeredAt ?? now) >= offerPatience(deps.heartbeat, deps.peerCount());
     if (link.inboundAt === undefined || ignoresOffers) deliver(link, done);
     else
       deps.call(link, { kind: 'offer', vector }, ({ ok }) => {
@@ -457,11 +464,12 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         const link = links.get(view.id);
         return link !== undefined && link !== source && link.peer !== first.origin ? [link] : [];
       });
-      const large = all.length > deps.pushAllLimit;
+      const { isSparse } = deps.pairing();
+      const large = (isSparse(identity.peerId) ? links.size : all.length) > deps.pushAllLimit;
       // In a small cluster the origin tells everybody itself; its pushes need no echo.
       // The exceptions: a spoke of a star, and a move, for two hosts that move at once know only each other's old address.
-      const echoes =
-        large || source?.remote?.misses !== undefined || config.some(({ type }) => type === 'peer.moved');
+      const isSpoke = source?.remote?.misses !== undefined || isSparse(first.origin);
+      const echoes = large || isSpoke || config.some(({ type }) => type === 'peer.moved');
       if (source?.peer === first.origin && receivingBy === 'push' && !echoes) return;
       // A removed peer is told so, in the last message it gets; and who leaves has no partners any more, but tells them that.
       const gone = config.flatMap((event) => {
@@ -469,8 +477,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         const link = event.type === 'peer.removed' ? links.get(event.data.peer_id as PeerId) : undefined;
         return link === undefined ? [] : [link];
       });
-      const targets = [...(large ? sample(active, FAN_OUT, () => random.fraction()) : active), ...gone];
-      for (const link of targets) markDirty(link, first.origin, first.seq);
+      const drawn = large ? sample(active, FAN_OUT, () => random.fraction()) : active;
+      // No rumor reaches a member that keeps few sessions.
+      const spokes = large ? active.filter(({ peer }) => isSparse(peer)) : [];
+      for (const link of [...drawn, ...spokes, ...gone]) markDirty(link, first.origin, first.seq);
       if (large) {
         rumours.set(first.origin, { rounds: relayRounds(all.length) });
         armRelay();

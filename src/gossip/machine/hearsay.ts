@@ -1,11 +1,12 @@
 import type { PeerId } from '../../../events/brand.ts';
-import { namedExits } from '../../../projections/desired/relevant.ts';
+import { supports } from '../../../events/features.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { History } from './history.ts';
 import { type Link, NOBODY } from './links.ts';
+import type { Pairing } from './pairing.ts';
 import type { Rest } from './rest.ts';
 import type { Ways } from './ways.ts';
 
@@ -37,6 +38,8 @@ export function createHearsay(
   { clock, identity, log, views }: Pick<MachineDeps, 'clock' | 'identity' | 'log' | 'views'>,
   deps: {
     readonly links: ReadonlyMap<PeerId, Link>;
+    readonly pairing: () => Pairing;
+    readonly peerCount: () => number;
     readonly ways: Pick<Ways, 'canHold' | 'isOpen' | 'reachedBy'>;
     readonly isSuspect: (link: Link) => boolean;
     readonly rest: Pick<Rest, 'wakeAll'>;
@@ -48,28 +51,32 @@ export function createHearsay(
   const isStranger = new WeakMap<Link, boolean>();
   const hasMet = ({ peer }: Link): boolean =>
     log.read({ entity: peer, types: ['handshake.succeeded'], limit: 1 }).length > 0;
-  const { links, ways, history } = deps;
+  const { links, pairing, ways, history } = deps;
   let misses: PeerId[] = [];
   /** The links without a way of their own. */
   let closed: Link[] = [];
   const isHeard = ({ heardAt }: Link): boolean =>
-    heardAt !== undefined && clock.monotonic() - heardAt < contactLifetime(heartbeat, links.size);
+    heardAt !== undefined && clock.monotonic() - heardAt < contactLifetime(heartbeat, deps.peerCount());
 
   /** The members still vouch for a peer that died just before this agent started. */
   const isMissedSinceStart = (link: Link): boolean =>
     isStranger.get(link) === false &&
     link.heardAt === undefined &&
-    clock.monotonic() - (link.awaitedAt ?? 0) < contactLifetime(heartbeat, links.size);
+    clock.monotonic() - (link.awaitedAt ?? 0) < contactLifetime(heartbeat, deps.peerCount());
 
   /** Empty while this host does not know. */
   const answerAbout = (peer: string): [string, boolean][] => {
     const link = links.get(peer as PeerId);
+    if (!pairing().needsSession(identity.peerId, peer as PeerId)) return [[peer, false]];
     if (link === undefined) return [];
     return isHeard(link) || link.state === 'unreachable' ? [[peer, isHeard(link)]] : [];
   };
 
   /** Names the exceptions, so the answer of a hub does not grow with its star. */
   const passesFor = (asker: Link): State['passes'] => {
+    // An older member would take the answer for one about all members.
+    const isOlder = !supports(views.peers.get(asker.peer)?.agent_version, 'sparseSessions');
+    if (isOlder && pairing().isSparse(identity.peerId)) return undefined;
     const except: PeerId[] = [];
     const behind: PeerId[] = [];
     for (const link of links.values()) {
@@ -81,19 +88,10 @@ export function createHearsay(
     return { except, ...(behind.length <= MOST_MISSED && { behind }) };
   };
 
-  let shared: { readonly rows: unknown; readonly peers: ReadonlySet<PeerId> } | undefined;
-  const servedPeers = (): ReadonlySet<PeerId> => {
-    const rows = views.services.list();
-    if (shared?.rows !== rows) {
-      const peers = rows.flatMap((service) => {
-        const exits = namedExits(service);
-        if (service.source_peer_id === identity.peerId) return exits;
-        return exits.includes(identity.peerId) ? [service.source_peer_id] : [];
-      });
-      shared = { rows, peers: new Set(peers) };
-    }
-    return shared.peers;
-  };
+  const isServed = ({ peer }: Link): boolean => pairing().shareService(identity.peerId, peer);
+  /** A member without a session with the peer knows nothing about it. */
+  const knows = (third: Link, peer: PeerId): boolean =>
+    third.peer !== peer && pairing().needsSession(third.peer, peer);
 
   return {
     tick() {
@@ -105,6 +103,7 @@ export function createHearsay(
         // Only full members pass on an operator's request.
         .sort((a, b) => Number(isLimited(views, a.peer)) - Number(isLimited(views, b.peer)));
       for (const link of links.values()) {
+        if (link.idleSince !== undefined) continue;
         const isOpen = link.state === 'active' && ways.isOpen(link);
         if (!isOpen && ways.canHold(link)) closed.push(link);
         // A peer that has not been tried yet may still answer.
@@ -113,7 +112,9 @@ export function createHearsay(
           isOpen || !isTried
             ? NOBODY
             : thirds
-                .filter((third) => third !== link && !third.remote?.passes?.except.includes(link.peer))
+                .filter(
+                  (third) => knows(third, link.peer) && !third.remote?.passes?.except.includes(link.peer),
+                )
                 .slice(0, INDIRECT_PROBES)
                 .map(({ peer }) => peer);
         // The members' next word must come before their last one expires.
@@ -129,13 +130,15 @@ export function createHearsay(
       }
     },
     stateFor(link) {
+      if (link.idleSince !== undefined) return {};
       const asked = link.remote?.misses;
       const hears = asked?.length ? asked.flatMap(answerAbout) : undefined;
       const modern = ways.canHold(link);
       const passes = asked && modern && passesFor(link);
-      const asks = misses.length > 0 || (modern && closed.some((other) => other !== link));
+      const missed = misses.filter((peer) => pairing().needsSession(link.peer, peer));
+      const asks = missed.length > 0 || (modern && closed.some(({ peer }) => knows(link, peer)));
       return {
-        ...(asks && { misses }),
+        ...(asks && { misses: missed }),
         ...(hears && { hears }),
         ...(passes && { passes }),
         ...(modern && !link.direct && { hold: true }),
@@ -168,7 +171,7 @@ export function createHearsay(
       let allAnswered = true;
       let [asked, askedFull] = [0, 0];
       for (const link of links.values()) {
-        if (link === target) continue;
+        if (!knows(link, target.peer)) continue;
         asked += 1;
         if (!isLimited(views, link.peer)) askedFull += 1;
         const answer = link.remote?.hears?.find(([peer]) => peer === target.peer);
@@ -178,10 +181,10 @@ export function createHearsay(
       // The word of limited members alone proves no death.
       return members.length > 0 || (allAnswered && (asked === 0 || askedFull > 0)) ? members : null;
     },
-    mayBeIndirect: (link) => ways.canHold(link) && !servedPeers().has(link.peer),
+    mayBeIndirect: (link) => ways.canHold(link) && !isServed(link),
     isUnrelated: (link) =>
       (isLimited(views, identity.peerId)
         ? isLimited(views, link.peer)
-        : isStranger.get(link) === true && link.recorded === undefined) && !servedPeers().has(link.peer),
+        : isStranger.get(link) === true && link.recorded === undefined) && !isServed(link),
   };
 }

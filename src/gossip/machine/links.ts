@@ -67,6 +67,8 @@ export interface Link {
   provenKey: string | undefined;
   /** Fingerprint of that of its API, as it said in that handshake. */
   certificate: string | undefined;
+  /** Monotonic time since which the pair needs no session (pairing.ts). This host then only answers, and soon drops the link. */
+  idleSince: number | undefined;
   /** A handshake of ours is under way. */
   shaking: boolean;
   /** A handshake is due although the session is still good. */
@@ -143,6 +145,7 @@ export const createLink = (peer: PeerId): Link => ({
   stale: undefined,
   provenKey: undefined,
   certificate: undefined,
+  idleSince: undefined,
   shaking: false,
   renew: false,
   tries: 0,
@@ -178,6 +181,8 @@ export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood
 
 /** A bare `host:port` says nothing about TLS; plain HTTP is the default, and the handshake protects either. */
 export const addressEndpoints = (address: string): string[] => [`http://${address}`, `https://${address}`];
+
+export const isPresent = ({ state }: Link): boolean => state === 'active' || state === 'suspect';
 
 export const isPartner = (view: PeerView | undefined): boolean =>
   view?.membership === 'member' || view?.membership === 'set_aside';

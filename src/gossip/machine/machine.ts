@@ -38,7 +38,7 @@ import { createHolding } from './holding.ts';
 import { createIntake } from './intake.ts';
 import { join } from './join.ts';
 import { createJoinHold, type JoinHold } from './join-hold.ts';
-import type { Link } from './links.ts';
+import { isPresent, type Link } from './links.ts';
 import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
 import { createOpenRewinds } from './open-rewinds.ts';
@@ -46,15 +46,18 @@ import { createOrphans } from './orphans.ts';
 import { createOtherHistories } from './other-histories.ts';
 import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
+import { followPairing } from './pairing.ts';
 import { createProbation } from './probation.ts';
 import { createReach, type Reach } from './reach.ts';
 import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
+import { createReports } from './reports.ts';
 import { createRest } from './rest.ts';
 import { createRewinds, type Rewinds } from './rewind.ts';
 import { createRoutedNetworks } from './routed-networks.ts';
 import { createSightings } from './sightings.ts';
-import { createWays, faultOf, type Ways } from './ways.ts';
+import { createVisits } from './visits.ts';
+import { createWays, faultOf, type Ways, wayThrough } from './ways.ts';
 import { createWitnessing } from './witness.ts';
 
 export interface MachineOptions {
@@ -151,6 +154,15 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const channel = deps.security?.channel ?? createChannel(deps, sessions);
   const clones = createClones(deps);
   const links = new Map<PeerId, Link>();
+  const pairing = followPairing(views);
+  /** The pauses between heartbeats grow with the cluster on every member, which bounds the requests to a hub. */
+  const peerCount = (): number => Math.max(links.size, pairing().members.length - 1);
+  /** This host keeps no session with the member, and knows its state from full members. */
+  const isReported = (peer: PeerId): boolean =>
+    !pairing().needsSession(identity.peerId, peer) &&
+    peer !== identity.peerId &&
+    !open.locksOut(peer) &&
+    (links.get(peer)?.idleSince !== undefined || !links.has(peer));
   const joining = new Set<PeerId>();
   const aheadReported = new Set<PeerId>();
   /** Origins of which a change is dated in the future, and when it will be taken. */
@@ -249,9 +261,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
 
   const hearsay: Hearsay = createHearsay(
     deps,
-    { links, ways, rest, history, isSuspect: (link) => membership.isSuspect(link) },
+    { links, pairing, peerCount, ways, rest, history, isSuspect: (link) => membership.isSuspect(link) },
     heartbeat,
   );
+  const reports = createReports({ machine: deps, links, pairing, history }, heartbeat);
   const intake = createIntake({ machine: deps, links, history, forks, others, rewinds });
   const exchange = createExchange({
     machine: deps,
@@ -262,6 +275,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
     heartbeat,
     hearsay,
+    reports,
+    pairing,
+    peerCount,
     rewinds,
     onReturned: () => ownHistory.returned(),
     rest,
@@ -276,9 +292,25 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
   });
   const membership = createMembership(
-    { machine: deps, sessions, links, exchange, history, rest, ways, hearsay, call, record, joining },
+    {
+      machine: deps,
+      sessions,
+      links,
+      pairing,
+      peerCount,
+      exchange,
+      history,
+      rest,
+      ways,
+      hearsay,
+      call,
+      record,
+      joining,
+    },
     { heartbeat, handshakeTimeout },
   );
+
+  const visits = createVisits({ machine: deps, links, pairing, membership }, heartbeat);
 
   const ownHistory = createOwnHistory({
     machine: deps,
@@ -434,6 +466,8 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     ways.tick();
     hearsay.tick();
     membership.tick();
+    reports.tick();
+    visits.tick();
     const own = { origin: identity.peerId, seq: history.held(identity.peerId) };
     for (const link of links.values()) delivery.follow(link, own, clock.monotonic());
     holding.tick();
@@ -488,6 +522,14 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     sourceOf: sightings.sourceOf,
     ways,
     findWay(peer, done) {
+      if (running && isReported(peer)) {
+        const { through, reason, reason_code: code } = reports.about(peer);
+        return done(
+          through.length > 0
+            ? wayThrough(peer, through)
+            : { by: 'none', fault: reason ?? '', ...(code && { code }) },
+        );
+      }
       const link = running ? links.get(peer) : undefined;
       if (link === undefined) done({ by: 'address' });
       else ways.find(link, done);
@@ -549,6 +591,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       );
     },
     hint(peer, address, done) {
+      if (running && isReported(peer)) membership.linkOf(peer);
       const link = running && !leaving ? links.get(peer) : undefined;
       if (link === undefined)
         return done(
@@ -601,6 +644,12 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     observed(peer) {
       const link = links.get(peer);
+      if (isReported(peer)) {
+        const reported = reports.about(peer);
+        const isVisited = reported.state !== 'active' && link?.state === 'active';
+        if (!isVisited)
+          return { ...NEVER_SEEN, ...reported, unrelated: true, dialed_at: reach.endpointOf(peer) };
+      }
       if (link === undefined) {
         const reason = open.locksOut(peer)
           ? 'it is locked out until the rewind has removed or limited it again'
@@ -608,7 +657,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         return { ...NEVER_SEEN, reason, dialed_at: reach.endpointOf(peer) };
       }
       const { gap } = link;
-      const overdue = clock.monotonic() - contactLifetime(heartbeat, links.size);
+      const overdue = clock.monotonic() - contactLifetime(heartbeat, peerCount());
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
       return {
         ...membership.stateOf(link),
@@ -634,7 +683,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         cut_off: delivery.cutOffOf(link, overdue),
         heard_by: hearsay.heardBy(link),
         ...(gap &&
-          lasted >= contactLifetime(heartbeat, links.size) && {
+          lasted >= contactLifetime(heartbeat, peerCount()) && {
             stalled: { behind: gap.behind, ms: lasted },
           }),
       };
@@ -643,9 +692,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       // From here on silence: one more word would make us look alive again.
       leaving = true;
       holding.stop();
-      const present = [...links.values()].filter(
-        (link) => link.state === 'active' || link.state === 'suspect',
-      );
+      const present = [...links.values()].filter(isPresent);
       forEach(present, (link, ended) => call(link, { kind: 'bye' }, ended), done);
     },
     holdReason: appendReason,

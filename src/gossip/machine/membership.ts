@@ -3,7 +3,6 @@ import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { supports } from '../../../events/features.ts';
 import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
-import type { PeerView } from '../../../projections/views.ts';
 import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';
@@ -23,6 +22,7 @@ import {
   retryUnknown,
   retryUnreachable,
   UNKNOWN_TRIES,
+  visitLifetime,
   yieldToSmaller,
 } from '../parameters.ts';
 import { newSession, type Session, type Sessions } from '../sessions.ts';
@@ -36,6 +36,7 @@ import type { Hearsay } from './hearsay.ts';
 import { createHints } from './hints.ts';
 import type { History } from './history.ts';
 import { addressEndpoints, createLink, endpointsOf, isPartner, type Link, partners } from './links.ts';
+import type { Pairing } from './pairing.ts';
 import { createPeerStates, type PeerStates } from './peer-states.ts';
 import type { Rest } from './rest.ts';
 import { createSilence, type Silence } from './silence.ts';
@@ -45,6 +46,8 @@ export interface MembershipDeps {
   readonly machine: MachineDeps;
   readonly sessions: Sessions;
   readonly links: Map<PeerId, Link>;
+  readonly pairing: () => Pairing;
+  readonly peerCount: () => number;
   readonly exchange: Pick<Exchange, 'compare'>;
   readonly history: Pick<History, 'held'>;
   readonly rest: Pick<Rest, 'wake' | 'wakeAll' | 'isResting' | 'isExcused'>;
@@ -57,7 +60,7 @@ export interface MembershipDeps {
   readonly joining: ReadonlySet<PeerId>;
 }
 
-/** Keeps a session with every peer: handshakes, renewals and pings. Their outcomes decide the states of peer-states.ts. */
+/** Keeps the sessions that pairing.ts asks for: handshakes, renewals and pings. Their outcomes decide the states of peer-states.ts. */
 export interface Membership
   extends Pick<Detection, 'vouched' | 'suspectedBy'>,
     Pick<PeerStates, 'heard' | 'reportSkew' | 'stateOf'>,
@@ -103,11 +106,11 @@ export function createMembership(
   deps: MembershipDeps,
   options: { readonly heartbeat: number; readonly handshakeTimeout: number },
 ): Membership {
-  const { machine, sessions, links, record } = deps;
+  const { machine, sessions, links, pairing, peerCount, record } = deps;
   const { clock, identity, random, report, views } = machine;
   const { heartbeat } = options;
-  /** The peers as they were at the last review: the same rows mean that nothing about them changed. */
-  let reviewed: readonly PeerView[] | undefined;
+  /** The same object means that no peer and no service has changed since the last review. */
+  let reviewed: Pairing | undefined;
   let joiningThen = 0;
 
   const former = createFormerEndpoints(machine);
@@ -128,7 +131,8 @@ export function createMembership(
     {
       machine,
       links,
-      connected: (link) => live(link) !== undefined,
+      peerCount,
+      canProbe: (link, target) => live(link) !== undefined && pairing().needsSession(link.peer, target.peer),
       call: deps.call,
       isIndirect,
       isExcused: deps.rest.isExcused,
@@ -141,7 +145,7 @@ export function createMembership(
     {
       clock,
       localPeer: identity.peerId,
-      links,
+      peerCount,
       // An older peer that cannot be dialed sends no ping before the end of its rest.
       isWatched: (link) =>
         !deps.hearsay.isUnrelated(link) &&
@@ -191,7 +195,7 @@ export function createMembership(
       const pause = detection.pause(link);
       // All links of a large cluster are made at once at a start; from then on their pings are spread over the whole pause.
       const wait =
-        first && links.size > PUSH_ALL_LIMIT ? heartbeat + random.fraction() * (pause - heartbeat) : pause;
+        first && peerCount() > PUSH_ALL_LIMIT ? heartbeat + random.fraction() * (pause - heartbeat) : pause;
       link.nextPingAt = clock.monotonic() + jitter(wait);
       if (outcome === 'failed' && !call.ok && call.fault !== 'no_session') detection.silent(link, call.fault);
       done(call);
@@ -321,10 +325,26 @@ export function createMembership(
     return age >= RENEW_AFTER + (identity.peerId < session.peerId ? 0 : RENEW_GRACE);
   };
 
+  const isNeeded = (peer: PeerId): boolean => pairing().needsSession(identity.peerId, peer);
+
+  /** False while the pair needs its session. A recorded outage keeps the link, so that the log gets the outage's end. */
+  const reviewIdle = (link: Link, now: number): boolean => {
+    if (isNeeded(link.peer) || link.recorded === 'loss') {
+      if (link.idleSince !== undefined) revive(link);
+      link.idleSince = undefined;
+      return false;
+    }
+    link.idleSince ??= now;
+    const isOver = now - Math.max(link.idleSince, link.heardAt ?? 0) > visitLifetime(heartbeat);
+    if (isOver && !link.shaking && !link.pinging) drop(link.peer, 'renewed');
+    return true;
+  };
+
   const linkOf = (peer: PeerId): Link => {
     let link = links.get(peer);
     if (link === undefined) {
       link = createLink(peer);
+      if (!isNeeded(peer)) link.idleSince = clock.monotonic();
       former.load(link);
       hints.load(link);
       links.set(peer, link);
@@ -380,7 +400,7 @@ export function createMembership(
   const hurry: Membership['hurry'] = (link) => {
     const now = clock.monotonic();
     if (link.heardAt !== undefined && now - link.heardAt < HURRY_EVERY) return true;
-    if (isHurried(link) || link.shaking || link.refused) return false;
+    if (isHurried(link) || link.shaking || link.refused || link.idleSince !== undefined) return false;
     const tries = Object.assign(hurried.get(link) ?? { pings: 0 }, { at: now });
     hurried.set(link, tries);
     if (live(link) === undefined) shake(link, () => {});
@@ -395,10 +415,10 @@ export function createMembership(
     return false;
   };
 
-  const drop = (peer: PeerId): void => {
-    reviewed = undefined;
+  const drop = (peer: PeerId, why: 'removed' | 'renewed' = 'removed'): void => {
+    if (why === 'removed') reviewed = undefined;
     links.delete(peer);
-    sessions.endAll(peer, 'removed');
+    sessions.endAll(peer, why);
     // The last push tells the peer of its removal.
     if (machine.held)
       clock.after(requestTimeout(heartbeat), () => links.has(peer) || machine.held?.drop(peer));
@@ -446,10 +466,9 @@ export function createMembership(
     },
     contact,
     review() {
-      const rows = views.peers.list();
-      if (rows === reviewed && deps.joining.size === joiningThen) return false;
+      if (pairing() === reviewed && deps.joining.size === joiningThen) return false;
       const starting = reviewed === undefined;
-      reviewed = rows;
+      reviewed = pairing();
       joiningThen = deps.joining.size;
       const wanted = new Set<PeerId>();
       for (const view of partners(machine)) {
@@ -458,6 +477,7 @@ export function createMembership(
         const proven = links.get(view.id)?.provenKey;
         if (proven !== undefined && proven !== view.public_key) drop(view.id);
         const isNew = !links.has(view.id);
+        if (isNew && !isNeeded(view.id)) continue;
         const link = linkOf(view.id);
         const key = [view.address, ...view.endpoints].join(' ');
         if (link.endpointsKey !== '' && link.endpointsKey !== key && link.state === 'unreachable')
@@ -484,6 +504,7 @@ export function createMembership(
       sessions.sweep(now);
       let greetings = 0;
       for (const link of links.values()) {
+        if (reviewIdle(link, now)) continue;
         silence.review(link);
         if (link.state === 'unreachable') judge(link);
         const first = !link.attempted;

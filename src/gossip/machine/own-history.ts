@@ -90,6 +90,9 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     save();
   };
 
+  /** This host keeps no session with the peer, so it waits for no answer. */
+  const isIdle = (peer: PeerId): boolean => links.get(peer)?.idleSince !== undefined;
+
   const namesOf = (ids: Iterable<PeerId>): string =>
     listNames([...ids].map((id) => views.peers.get(id)?.name ?? id));
 
@@ -125,7 +128,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
         `${what}. The database does not list the peers at ${listNames(strangers.map(({ address }) => address))}, so the agent waits for them to connect. ` +
         `If they cannot connect to this host, run 'arctic peers add ${strangers[0]?.address}'; ${GIVE_UP}`
       );
-    const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false);
+    const silent = missing.peers.filter(({ id }) => links.get(id)?.compared === false && !isIdle(id));
     if (silent.length > 0) return `${what}; waiting for: ${namesOf(silent.map(({ id }) => id))}; ${GIVE_UP}`;
     const holders = exchange.forgotten();
     if (holders.size > 0) return `${what} (${namesOf(holders.keys())})${slowClock()}`;
@@ -156,7 +159,7 @@ export function createOwnHistory(deps: OwnHistoryDeps): OwnHistory {
     const starting = phase === 'new' && knownAtStart.size > 0;
     if (!starting && (phase === 'new' || clock.monotonic() - startedAt > SETTLE_LIMIT)) return undefined;
     // Peers that joined since then have met this host as it is now.
-    const known = [...links.values()].filter((link) => knownAtStart.has(link.peer));
+    const known = [...links.values()].filter((link) => knownAtStart.has(link.peer) && !isIdle(link.peer));
     // A failed dial says nothing about a branch behind NAT. It dials in within a heartbeat.
     const expectsCalls =
       clock.monotonic() - startedAt < 1.5 * deps.heartbeat &&

@@ -252,7 +252,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       return respond(413, { error: 'The response is too large to send.', code: 'TOO_LARGE' });
     }
     // The first word under a new session: compare the logs from this side too.
-    if (fresh) clock.after(0, () => membership.contact(link, () => {}));
+    if (fresh && link.idleSince === undefined) clock.after(0, () => membership.contact(link, () => {}));
     return { status: 200, headers: SEALED_HEADERS, body, isProven: true };
   }
 

@@ -26,7 +26,7 @@ export interface Silence {
 export interface SilenceDeps {
   readonly clock: MachineDeps['clock'];
   readonly localPeer: string;
-  readonly links: ReadonlyMap<unknown, Link>;
+  readonly peerCount: () => number;
   /** False leaves the peer to SWIM. */
   readonly isWatched: (link: Link) => boolean;
   /** The first probe waits for its reply until the end, for the sake of slow links. The others are retries for lossy ones. */
@@ -36,7 +36,7 @@ export interface SilenceDeps {
 }
 
 export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
-  const { clock, links } = deps;
+  const { clock } = deps;
   const tunnelHeardAt = new WeakMap<Link, number>();
   const probes = new WeakMap<
     Link,
@@ -45,7 +45,7 @@ export function createSilence(deps: SilenceDeps, heartbeat: number): Silence {
   /** In all, and the end of the last stall. */
   let [stalledMs, resumedAt] = [0, Number.NEGATIVE_INFINITY];
 
-  const limitsOf = (link: Link) => silenceLimits(heartbeat, links.size, deps.localPeer < link.peer);
+  const limitsOf = (link: Link) => silenceLimits(heartbeat, deps.peerCount(), deps.localPeer < link.peer);
   function firstWordDue(link: Link): number {
     const { overdue, unreachable } = limitsOf(link);
     return Math.max(link.awaitedAt ?? Number.POSITIVE_INFINITY, resumedAt) + overdue + unreachable;

@@ -61,6 +61,11 @@ export const faultReason = (fault: TransportFault | 'invalid' | 'no_session'): P
 export const faultOf = (result: CallResult): PeerReason | undefined =>
   result.ok ? undefined : faultReason(result.fault);
 
+export const wayThrough = (peer: PeerId, thirds: readonly PeerId[]): Way => ({
+  by: 'member',
+  endpoints: thirds.map((third) => splicedEndpoint(peer, third)),
+});
+
 export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: number }): Ways {
   const { links, sessions } = deps;
   const { clock, random, views, held } = deps.machine;
@@ -171,8 +176,7 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     if (endpoint !== undefined) return { by: 'held', endpoints: [endpoint] };
     // The third member names the target's certificate, so it could read the request.
     const thirds = link.through.filter((third) => !isLimited(deps.machine.views, third));
-    if (thirds.length > 0)
-      return { by: 'member', endpoints: thirds.map((third) => splicedEndpoint(link.peer, third)) };
+    if (thirds.length > 0) return wayThrough(link.peer, thirds);
     if (link.through.length > 0)
       return { by: 'none', fault: 'only limited members reach it, and requests do not pass through them' };
     // A limited member that claims an old version must not have requests sent to an address of its choice.

@@ -147,6 +147,8 @@ export function handshakeSteps(
       doctorOn(name),
       lastResort(invite('If the peer is permanently gone, invite a replacement.')),
     ];
+  // This host does not dial the peer, and only repeats the word of a full member.
+  if (code === 'silent' && peer.isUnrelated) return [step(`Check that ${name} is up.`), doctorOn(name)];
   if (code === 'refused' || code === 'stopped')
     return [
       on(name, START),

@@ -244,7 +244,8 @@ export const PEER_CONDITIONS: readonly Condition[] = [
     symptoms: ['Peers cannot communicate', 'Peer already exists'],
     detect: ofContacts((peer, facts) => {
       const { name, address, state, reason } = peer;
-      if (state !== 'pending') return undefined;
+      // The loss of the full members is reported, and explains this.
+      if (state !== 'pending' || peer.reasonCode === 'unreported') return undefined;
       return {
         text: `peer ${name} (${address}) has not completed a handshake with this host yet${reason === null ? '' : `: ${reason}`}.`,
         steps: [

@@ -1,0 +1,148 @@
+/** Branches keep no session with each other, and still know each other's events and states. */
+
+import t from 'tap';
+import { decideCreateService, decideDeleteService } from '../../src/commands/services.ts';
+import { REACH, rolesScene } from './roles-scene.ts';
+import type { Node } from './world.ts';
+
+const MINUTE = 60_000;
+
+function scene(count: number, isAlone = true) {
+  const roles = rolesScene(1, { isAlone, version: 'v1.11.0' });
+  const { world, hq, host, join, run } = roles;
+  const branch = (version?: string) => join(host(version), { role: 'limited', reach: REACH });
+  const branches = Array.from({ length: count }, () => branch()) as [Node, Node, Node, ...Node[]];
+  let changes = 0;
+  return {
+    ...roles,
+    branch,
+    branches,
+    /** The hosts with which a host exchanges requests in the next two minutes, and the bytes that it sends. */
+    watch(node: Node) {
+      const [others, sent] = [new Set<number>(), { bytes: 0 }];
+      world.tap = ({ body }, from, to) => {
+        if (from === node || to === node) others.add((from === node ? to : from).index);
+        if (from === node || to === node) sent.bytes += body.length;
+        return body;
+      };
+      world.time.advance(2 * MINUTE);
+      world.tap = undefined;
+      return { others: [...others].sort((a, b) => a - b), ...sent };
+    },
+    serve: (entry: Node, exit: Node, fallback?: Node) =>
+      run(hq, (views, at) =>
+        decideCreateService(
+          views,
+          {
+            name: `to-${exit.index}`,
+            source_peer_id: entry.peerId,
+            target_peer_id: exit.peerId,
+            ...(fallback && { fallback_peer_ids: [fallback.peerId] }),
+          },
+          at,
+        ),
+      ),
+    change(node: Node): void {
+      changes += 1;
+      node.write(`v1.11.${changes}`);
+    },
+  };
+}
+
+const seen = (at: Node, peer: Node) => at.running.observed(peer.peerId);
+const losses = (nodes: readonly Node[]) => nodes.flatMap((node) => node.local('peer.unreachable'));
+
+t.test('a branch talks to the full members and to the ends of its services', async (t) => {
+  const { world, hq, second, branches, watch, serve, run } = scene(4, false);
+  const [shop, depot, spare] = branches;
+  const full = [hq.index, second.index];
+  t.strictSame(watch(shop).others, full);
+  t.match(seen(shop, depot), { state: 'active', reached_by: 'member', lag: 0, unrelated: true });
+  t.strictSame(new Set(seen(shop, depot).through), new Set([hq.peerId, second.peerId]));
+
+  const service = serve(shop, depot, spare);
+  t.strictSame(watch(shop).others, [...full, depot.index, spare.index]);
+  t.strictSame(watch(spare).others, [...full, shop.index], 'a fallback exit');
+  t.match(seen(depot, shop), { state: 'active', unrelated: false });
+
+  run(hq, (views, at) => decideDeleteService(views, service, at));
+  world.time.advance(2 * MINUTE);
+  t.strictSame(watch(shop).others, full, 'the sessions end with the service');
+  t.equal(shop.running.sessions.forSending(depot.peerId), undefined);
+  t.strictSame(losses([hq, second, ...branches]), []);
+});
+
+t.test('a branch knows the state of the others from a full member, or says that it does not', async (t) => {
+  const { world, hq, branches } = scene(3);
+  const [shop, depot, other] = branches;
+  for (const to of branches) for (const from of branches) world.undialable.add(`${from.index}>${to.index}`);
+  depot.kill();
+  world.time.advance(40_000);
+  t.match(seen(shop, depot), { state: 'unreachable', reason: /^it does not answer \S+$/, reached_by: null });
+  t.strictSame([seen(shop, depot).heard_by, seen(hq, depot).heard_by], [[], []]);
+  t.equal(seen(shop, other).state, 'active');
+  depot.start();
+  world.time.advance(15_000);
+  t.equal(seen(shop, depot).state, 'active');
+
+  hq.kill();
+  world.time.advance(40_000);
+  t.match(seen(shop, depot), { state: 'pending', reason_code: 'unreported', heard_by: null });
+  t.strictSame(
+    losses([shop]).map(({ entity }) => entity),
+    [hq.peerId],
+  );
+  shop.kill();
+  hq.start();
+  shop.start();
+  world.time.advance(15_000);
+  t.equal(shop.running.holdReason(), undefined, 'a start waits for no other branch');
+  t.equal(seen(shop, depot).state, 'active');
+});
+
+t.test('branches without a full member pass on what one of them knows', async (t) => {
+  const { world, hq, branches, change, watch } = scene(6);
+  const [shop, ...others] = branches;
+  world.groups = (node) => (node === hq || node === shop ? 0 : 1);
+  change(hq);
+  world.time.advance(1_000);
+  hq.kill();
+  world.groups = undefined;
+  t.ok(world.until(() => world.converged(), 3 * MINUTE));
+  hq.start();
+  world.time.advance(3 * MINUTE);
+  t.strictSame(watch(shop).others, [hq.index], 'the visits end when the head office is back');
+  t.strictSame(new Set(losses(others).map(({ entity }) => entity)), new Set([hq.peerId]));
+});
+
+t.test('an older branch keeps all its sessions, and reports no outage', async (t) => {
+  const { world, hq, branch, branches, watch } = scene(3);
+  const older = branch('v1.7.0');
+  const [shop] = branches;
+  world.undialable.add(`${older.index}>${shop.index}`);
+  t.strictSame(watch(shop).others, [hq.index, older.index]);
+  t.strictSame(
+    branches.map((one) => seen(older, one).state),
+    ['active', 'active', 'active'],
+  );
+  t.strictSame(losses([hq, older, ...branches]), []);
+});
+
+t.test(
+  'in a large star a change reaches everybody at once, and closed branches cost the others nothing',
+  async (t) => {
+    const { world, hq, branches, change, watch } = scene(36);
+    const [shop, depot, ...closed] = branches;
+    for (const author of [hq, shop]) {
+      change(author);
+      t.ok(world.until(() => world.converged(), 500));
+    }
+    world.time.advance(MINUTE);
+    const before = watch(shop).bytes;
+    for (const node of closed) node.kill();
+    world.time.advance(2 * MINUTE);
+    t.ok(watch(shop).bytes < 1.2 * before);
+    t.strictSame(new Set(closed.map((one) => seen(shop, one).state)), new Set(['unreachable']));
+    t.equal(seen(shop, depot).state, 'active');
+  },
+);
