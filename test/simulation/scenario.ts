@@ -119,6 +119,8 @@ export function runScenario(seed: number, options: ScenarioOptions = {}): Outcom
     nodes.splice(nodes.indexOf(node), 1);
   };
 
+  // Hosts that start together refuse changes until they have greeted each other, which would outlast the steps.
+  world.until(() => hosts === undefined || nodes.every((node) => !node.running.holdReason()), 60_000);
   // A step of many hosts is much more life than one of a few.
   const steps = hosts === undefined ? 15 + Math.floor(random.fraction() * 26) : 10;
   for (let step = 0; step < steps; step += 1) {
