@@ -65,10 +65,14 @@ export const FEATURES = {
 
 export type Feature = keyof typeof FEATURES;
 
+const VERSION = /^v?(\d+)\.(\d+)\.(\d+)/;
+
 /** An unknown or malformed version supports nothing. */
 export function supports(version: string | null | undefined, feature: Feature): boolean {
-  const numbers = /^v?(\d+\.\d+\.\d+)/.exec(version ?? '')?.[1];
-  return numbers !== undefined && sortable(numbers) >= sortable(FEATURES[feature].since);
+  const [has, needs] = [VERSION.exec(version ?? ''), VERSION.exec(FEATURES[feature].since)];
+  if (has === null || needs === null) return false;
+  const differenceAt = (part: number): number => Number(has[part]) - Number(needs[part]);
+  return (differenceAt(1) || differenceAt(2) || differenceAt(3)) >= 0;
 }
 
 /** Compares the three numbers of two versions. */

@@ -118,6 +118,8 @@ class Runner implements Projections {
   #cancelSnapshot: (() => void) | undefined;
   #storing = false;
   #desired: DesiredServices | undefined;
+  /** The last `#desired`, also while that is outdated. */
+  #derived: DesiredServices | undefined;
   #numbers = NO_NUMBERS;
   readonly #digests = new Map<ProjectionName, string>();
   /** Services this host is an end of, as of the last event: a change of any other leaves its desired state alone. */
@@ -224,7 +226,10 @@ class Runner implements Projections {
     const { numbers, ...desired } = deriveServices(this.#fold, this.#local, this.#numbers);
     if (numbers !== this.#numbers) this.#deps.numbers?.save(numbers);
     this.#numbers = numbers;
-    return desired;
+    // A reconciler looks at every tunnel's device and routes again when it gets another object.
+    const { iptun } = this.#derived ?? desired;
+    this.#derived = isDeepStrictEqual(iptun, desired.iptun) ? { ...desired, iptun } : desired;
+    return this.#derived;
   }
 
   *desiredRoutes(): Work<HostRoutes> {

@@ -18,6 +18,8 @@ export interface WaitingFlowsDeps {
 const PAUSE = { idle: 1_000, waiting: 200 };
 /** Between two tries of a silent peer that shares a service with this host. It may be unable to dial this host when it returns. */
 const LOST_PEER_MS = 3_000;
+/** Such tries at once. Each costs a key pair, and hundreds of a hub's branches may be closed for the night. */
+const MAX_LOST_TRIES = 8;
 
 /** The counters are by service, so every exit of such a service is named. */
 function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
@@ -33,9 +35,13 @@ function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
 export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFlowsDeps) {
   const idle = recurring(clock, PAUSE.idle, look);
   const waiting = recurring(clock, PAUSE.waiting, look);
+  /** The silent peers take turns. */
+  let tried = 0;
   const lost = recurring(clock, LOST_PEER_MS, () => {
-    for (const { peerId } of engine.configured().peers)
-      if (gossip.isSilent(peerId as PeerId)) gossip.hurry(peerId as PeerId);
+    const silent = engine.configured().peers.filter(({ peerId }) => gossip.isSilent(peerId as PeerId));
+    const first = tried < silent.length ? tried : 0;
+    tried = first + MAX_LOST_TRIES;
+    for (const { peerId } of silent.slice(first, tried)) gossip.hurry(peerId as PeerId);
   });
 
   function look(): void {

@@ -7,7 +7,7 @@ import { type Recurring, recurring } from '../../events/recurring.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { DesiredTproxyService } from '../../projections/desired/contract.ts';
 import type { Projections } from '../../projections/runner.ts';
-import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
+import type { TunnelEngine, TunnelPeerStats } from '../engines/iptun/contract.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
@@ -38,8 +38,7 @@ const PLANES = ['tcp', 'tunnel'] as const;
 /** While TCP is down, one missing keepalive of the tunnel suffices. */
 const SILENT_WITH_TCP_MS = 30_000;
 
-function tunnelFault({ port, peers }: TunnelStats, exit: PeerId, tcpIsDown: boolean): string | null {
-  const peer = peers.find(({ peerId }) => peerId === exit);
+function tunnelFault(peer: TunnelPeerStats | undefined, port: number, tcpIsDown: boolean): string | null {
   if (peer === undefined) return null;
   const silent = tcpIsDown && (peer.heardAgoMs ?? Number.POSITIVE_INFINITY) >= SILENT_WITH_TCP_MS;
   const [, host = 'the exit'] = /^(.+):\d+$/.exec(peer.endpoint ?? '') ?? [];
@@ -127,7 +126,8 @@ export function createFailover(
     );
     const tcpReasons = outages.review();
     tunnel.review(new Map(entries.flatMap(exitsOfEntry).map((exit) => [exit, answersProbes(exit)])));
-    const tunnels = tunnel.stats();
+    const { port, peers } = tunnel.stats();
+    const tunnels = new Map(peers.map((peer) => [peer.peerId, peer]));
     const since = isoTime(clock.now());
     const last = known;
     known = new Map();
@@ -135,10 +135,9 @@ export function createFailover(
     const next = new Map<ServiceId, ServicePaths>();
     const firsts = new Map<ServiceId, PeerId>();
     const relayed = new Set(entries.filter(hasRelays).flatMap(exitsOfEntry));
-    const phases = new Map(relayed.size > 0 ? tunnels.peers.map(({ peerId, phase }) => [peerId, phase]) : []);
     const sight: Sight = {
       since,
-      tunnelPhase: (exit) => phases.get(exit),
+      tunnelPhase: (exit) => tunnels.get(exit)?.phase,
       isUntriedByTcp: outages.isUntried,
     };
     doubts = nextDoubts(relayed, doubts, sight);
@@ -153,7 +152,8 @@ export function createFailover(
         entry.avoids_standby ? bestPathKind(pathsTo(exit), plane, entry.transport_type !== 'tcp') : 'active';
       for (const exit of exits)
         for (const plane of PLANES) {
-          const reason = plane === 'tcp' ? tcp[exit] : tunnelFault(tunnels, exit, tcp[exit] != null);
+          const reason =
+            plane === 'tcp' ? tcp[exit] : tunnelFault(tunnels.get(exit), port, tcp[exit] != null);
           const [before, kind] = [last.get(keyOf(plane, exit)), kindOf(plane, exit)];
           const replies = reason == null || (plane === 'tcp' && outages.answers(exit));
           const outage =
@@ -178,9 +178,7 @@ export function createFailover(
       const isBypassed = used?.tcp.fault && !refusing.has(service_id);
       const isBack = fault && !isBypassed && outages.answers(exit) && kindOf('tcp', exit) === 'active';
       const paths = isBack ? { ...chosen, tcp: { exit, skipped: [], fault: null } } : chosen;
-      const answers = tunnels.peers.some(
-        ({ peerId, phase }) => peerId === paths.tunnel.exit && phase === 'up',
-      );
+      const answers = tunnels.get(paths.tunnel.exit)?.phase === 'up';
       const outlastsTcp =
         used?.tcp.fault && paths.tcp.fault && !paths.tunnel.fault && (answers || used.tunnel.outlastsTcp);
       next.set(

@@ -186,6 +186,10 @@ export const MOST_MISSED = 64;
 /** An unreachable peer is tried again this often, ms: a healed partition gives no other sign. */
 export const retryUnreachable = (heartbeat: number): number => 6 * heartbeat;
 
+/** The same for a handshake, which costs a key pair. A host with many peers starts about four a second at most. */
+export const retryHandshake = (heartbeat: number, peers: number): number =>
+  retryUnreachable(heartbeat) * Math.max(1, peers / 128);
+
 /** Limited members with which a limited member compares its log in each of those rounds, while it reaches no full member. */
 export const VISITS = 3;
 /** How long a session that the pair does not need outlasts its last message, ms: two of those rounds. */

@@ -1,3 +1,4 @@
+import { groupBy } from '../../events/group-by.ts';
 import type { IpFamily, PolicyRule, RuleRequest } from '../kernel/contract.ts';
 import type { Difference } from './contract.ts';
 import { isOwnRule, isReleased } from './ownership.ts';
@@ -61,8 +62,9 @@ const isSameElsewhere = (a: RuleRequest, b: RuleRequest): boolean =>
 /** The rules to add and to delete. Rules of other programs are never deleted. */
 export function planRules(wanted: readonly RuleRequest[], observed: readonly PolicyRule[]) {
   const left = new Set(observed);
+  const byMark = groupBy(observed, ({ fwmark }) => fwmark);
   const addRules = wanted.filter((rule) => {
-    const found = observed.find((one) => left.has(one) && isSameRule(one, rule));
+    const found = byMark.get(rule.fwmark)?.find((one) => left.has(one) && isSameRule(one, rule));
     return found === undefined || !left.delete(found);
   });
   const deleteRules = [...left].filter(isOwnRule).map(toRuleRequest);

@@ -65,14 +65,15 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
     answers: (peerId) => peers.get(peerId)?.answersSince !== undefined,
     isUntried: (peerId) => !peers.get(peerId)?.isOut && peers.get(peerId)?.answersSince === undefined,
     review() {
-      const { entries, peers: known } = engine.configured();
+      const { entries, peers: configured } = engine.configured();
+      const known = new Map(configured.map((peer) => [peer.peerId, peer]));
       const { carriers } = engine.stats();
       const served = new Set(entries.flatMap(exitsOf));
       for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
       const reasons = new Map<string, string | null>();
       for (const peerId of served) {
         const isOut = judge(peerId, carriers[peerId]?.phase);
-        const at = known.find((peer) => peer.peerId === peerId);
+        const at = known.get(peerId);
         const silence = carriers[peerId]?.calledBack ? ', and the exit no longer calls back' : '';
         const reason =
           sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;

@@ -13,6 +13,11 @@ export class Known implements Tips {
     return this.#others?.has(origin) === true ? this.#others.get(origin) : this.#base.get(origin);
   }
 
+  /** Saves the comparison of every origin in a quiet cluster. False proves nothing. */
+  isSame(ours: TipTable): boolean {
+    return this.#base === ours && this.#others === undefined;
+  }
+
   /** The peer holds at least this. */
   raise(origin: PeerId, tip: Tip): void {
     if ((this.get(origin)?.seq ?? 0) >= tip.seq) return;

@@ -671,7 +671,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         closed_ports: reach.closedOf(link),
         dialed_at: reach.endpointOf(peer),
-        lag: lagOf(history.tips(), link.known),
+        lag: link.known.isSame(history.tips()) ? 0 : lagOf(history.tips(), link.known),
         log_head: link.remote?.head ?? null,
         projection_digest: link.remote?.projection ?? null,
         clock_skew_ms: link.skew ?? null,

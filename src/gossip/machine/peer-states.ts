@@ -5,7 +5,7 @@ import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import type { PeerObservation } from '../contract.ts';
 import type { HandshakeFailure } from '../failures.ts';
-import { HANDSHAKE_TRIES, redialPause, retryUnreachable, SKEW_LIMIT, wayLifetime } from '../parameters.ts';
+import { HANDSHAKE_TRIES, redialPause, retryHandshake, SKEW_LIMIT, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { Hearsay } from './hearsay.ts';
 import type { Link } from './links.ts';
@@ -55,7 +55,7 @@ export function createPeerStates(deps: PeerStatesDeps, heartbeat: number): PeerS
     // A final refusal is not authenticated either, so it does not silence a peer for ever.
     // An empty agent, or one with another key, often stands at a peer's address just before the peer is restored there.
     const isFinal = failure?.retry === false && !BEFORE_RESTORE.includes(reason.code);
-    const pause = retryUnreachable(heartbeat) * (isFinal ? 10 : 1);
+    const pause = retryHandshake(heartbeat, links.size) * (isFinal ? 10 : 1);
     // A spoke of a star would otherwise dial every other spoke twice a minute.
     const rarely = isIndirect(link) ? redialPause(heartbeat, Math.max(0, link.tries - HANDSHAKE_TRIES)) : 0;
     link.nextTryAt = clock.monotonic() + jitter(Math.max(pause, rarely));

@@ -116,7 +116,7 @@ export function createReports(deps: ReportsDeps, heartbeat: number): Reports {
       const known = {
         through,
         last_seen_at: last === undefined ? null : new Date(last.at).toISOString(),
-        lag: lagOf(history.tips(), last?.tips ?? TipTable.empty),
+        lag: last?.tips === history.tips() ? 0 : lagOf(history.tips(), last?.tips ?? TipTable.empty),
       };
       if (through.length > 0)
         return { ...known, state: 'active', reason: null, reached_by: 'member', heard_by: through };

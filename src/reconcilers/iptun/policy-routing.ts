@@ -1,3 +1,4 @@
+import { groupBy } from '../../../events/group-by.ts';
 import { UPLINK_TABLES } from '../../../projections/desired/marks.ts';
 import type {
   IpFamily,
@@ -94,18 +95,21 @@ export function planTunnelRouting(
   const differences: Difference[] = [];
   const addRoutes: RouteRequest[] = [];
   const routes = new Set(observed.routes);
+  const byTable = groupBy(observed.routes, ({ table }) => table);
   for (const family of families)
     for (const { mark, index } of tunnels.filter(({ hasFailed }) => !hasFailed)) {
       const table = mark;
-      const route = [...routes].find(
-        (one) =>
-          one.family === family &&
-          one.table === table &&
-          one.oif === index &&
-          one.destination === ANYWHERE[family] &&
-          one.type === 'unicast' &&
-          hasSameOptions(one),
-      );
+      const route = byTable
+        .get(table)
+        ?.find(
+          (one) =>
+            one.family === family &&
+            one.table === table &&
+            one.oif === index &&
+            one.destination === ANYWHERE[family] &&
+            one.type === 'unicast' &&
+            hasSameOptions(one),
+        );
       if (route !== undefined) routes.delete(route);
       else {
         differences.push({ item: describeRoute(family, table), desired: 'to the tunnel', observed: null });
