@@ -48,13 +48,12 @@ export function declaredWithin(declared: Declared, destination: string): readonl
   const index =
     indexes.get(declared) ??
     groupBy(
-      declared.own
-        .filter((cidr) => !declared.others.some((other) => isWithin(other, cidr)))
-        .flatMap((cidr) => widerNetworks(cidr).map((prefix) => ({ prefix, cidr }))),
+      declared.own.flatMap((cidr) => widerNetworks(cidr).map((prefix) => ({ prefix, cidr }))),
       ({ prefix }): string => prefix,
     );
   indexes.set(declared, index);
-  return index.get(destination)?.map(({ cidr }) => cidr) ?? [];
+  const within = index.get(destination)?.map(({ cidr }) => cidr) ?? [];
+  return within.filter((cidr) => !declared.others.some((other) => isWithin(other, cidr)));
 }
 
 export const termsOf = (service: Ends, declared: Declared): Terms => ({

@@ -2,11 +2,11 @@
 import type { Hlc, RouteKey } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { groupBy } from '../../events/group-by.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
+import { widerNetworks } from '../../events/net/cidr.ts';
 import { isNarrowed } from '../../events/net/route-choice.ts';
 import { BLOCKED_NAME } from '../../events/sites.ts';
 import { UNDECLARED } from '../desired/declared-networks.ts';
-import { blockedAt } from '../sites/blocked.ts';
+import { blockedFor } from '../sites/blocked.ts';
 import type { PeerView, SitesView, Views } from '../views.ts';
 import { type Routing, routingOf } from './routing.ts';
 
@@ -20,18 +20,19 @@ export function withBlocked(
 ): Routing {
   if (!sites?.blocked.length) return routing;
   const byEntry = groupBy(routing, ({ entry }) => entry.id);
+  const around = new Map(sites.blocked.map(({ cidr }) => [cidr, [cidr, ...widerNetworks(cidr)]]));
   const blocking = peers().flatMap((peer): Routing => {
     const { id, name, agent_version } = peer;
     if (agent_version !== undefined && !supports(agent_version, 'blockedNetworks')) return [];
     const own = byEntry.get(id) ?? [];
     // The block stands for the default route, so a wider route outranks it too.
-    const routed = networkIndex(
+    const routed = new Set<string | null>(
       own.flatMap(({ routes }) =>
-        routes.flatMap((one) => (one.source_cidr || isNarrowed(one) ? [] : (one.dest_cidr ?? []))),
+        routes.flatMap((one) => (one.source_cidr || isNarrowed(one) ? [] : one.dest_cidr)),
       ),
     );
-    const routes = blockedAt(sites, peer)
-      .networks.filter(({ cidr }) => !routed.covers(cidr))
+    const routes = blockedFor(sites, peer)
+      .filter(({ cidr }) => !around.get(cidr)?.some((one) => routed.has(one)))
       .map(({ cidr }) => ({
         key: `blocked ${id} ${cidr}` as RouteKey,
         id: null,
@@ -51,5 +52,8 @@ export function withBlocked(
   return [...routing, ...blocking];
 }
 
-export const routingWithBlocked = (views: Views): Routing =>
-  withBlocked(routingOf(views), views.sites(), () => views.peers.list());
+export function routingWithBlocked(views: Views, sites = views.sites()): Routing {
+  const { peers, services, routes } = views;
+  const state = { peers, services, routes, sites: () => sites, accessRules: () => views.accessRules() };
+  return withBlocked(routingOf(state), sites, () => peers.list());
+}

@@ -108,7 +108,8 @@ class Search {
   /** The hosts whose networks were needed, those with changes first. */
   readonly hosts = new Map<string, Host>();
   readonly entries: ReadonlyMap<string, Named>;
-  readonly #states: Pair<Routing>;
+  /** The services by their first exit. */
+  readonly #feeders: Pair<ReadonlyMap<string | undefined, readonly RoutedService[]>>;
   readonly #services: Pair<ReadonlyMap<string, readonly RoutedService[]>>;
   readonly #networks: Networks;
   readonly #limits: typeof LIMITS;
@@ -122,7 +123,8 @@ class Search {
     observe?: Observer,
   ) {
     const byEntry = (state: Routing) => groupBy(state, ({ entry }) => entry.id);
-    this.#states = [before, after];
+    const byExit = (state: Routing) => groupBy(state, ({ exits }) => exits[0]?.id);
+    this.#feeders = [byExit(before), byExit(after)];
     this.#services = [byEntry(before), byEntry(after)];
     this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));
     this.#networks = networks;
@@ -141,9 +143,9 @@ class Search {
     // The traffic that a state loses comes first, in case the work is ended.
     for (const side of SIDES)
       for (const [id, { tables, changed }] of touched) {
-        const entries = this.#entriesOf(id, side);
         for (const start of changed[side]) {
           yield;
+          const entries = yield* this.#entriesOf(id, side, start);
           for (const region of yield* takenBy(tables[side], start, regionOf(start)))
             for (const entry of entries) yield* this.#compare(entry, start, region);
         }
@@ -169,11 +171,15 @@ class Search {
     return host;
   }
 
-  /** A host, and all that can reach it through their services. */
-  #entriesOf(id: string, side: Side): ReadonlySet<string> {
+  /** A host, and all whose routes can bring it flows of the box. Every branch reaches every other, but only with that site's networks. */
+  *#entriesOf(id: string, side: Side, box: Box): Work<ReadonlySet<string>> {
     const found = new Set([id]);
     for (const hub of found)
-      for (const { entry, exits } of this.#states[side]) if (exits[0]?.id === hub) found.add(entry.id);
+      for (const { entry } of this.#feeders[side].get(hub) ?? []) {
+        if (found.has(entry.id)) continue;
+        const rules = yield* (yield* this.#host(entry.id)).tables[side].overlapping(box);
+        if (rules.some((rule) => exitOf(rule) === hub)) found.add(entry.id);
+      }
     return found;
   }
 

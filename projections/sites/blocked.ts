@@ -11,6 +11,8 @@ import { isPrivate } from '../desired/site-networks.ts';
 import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
 import { hasDeparted, servedNetworks } from './view.ts';
 
+type Gateway = Pick<PeerView, 'membership' | 'site_id'>;
+
 const keyOf = ({ cidr, site_id }: BlockedNetwork): string => `${site_id} ${cidr}`;
 
 /** @param stripped the sites that lose a service. If such a site has no gateway, that service was blocking its networks. */
@@ -39,11 +41,13 @@ export function blockedAfter(
 }
 
 /** A site's own traffic to its former network was never carried, so its gateways do not block it. */
-export function blockedAt(sites: SitesView, peer: Pick<PeerView, 'membership' | 'site_id'> | undefined) {
-  const networks =
-    peer?.site_id === undefined || hasDeparted(peer)
-      ? []
-      : sites.blocked.filter(({ site_id }) => site_id !== peer.site_id);
+export const blockedFor = (sites: SitesView, peer: Gateway | undefined): readonly BlockedNetwork[] =>
+  peer?.site_id === undefined || hasDeparted(peer)
+    ? []
+    : sites.blocked.filter(({ site_id }) => site_id !== peer.site_id);
+
+export function blockedAt(sites: SitesView, peer: Gateway | undefined) {
+  const networks = blockedFor(sites, peer);
   const index = networkIndex(networks.map(({ cidr }) => cidr));
   const served = servedNetworks(networks.length > 0 ? sites.all : []).map(({ cidr }) => cidr);
   /** `except`: the parts that are still networks of sites. */

@@ -1,9 +1,16 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { routingWithBlocked } from '../../projections/effect/blocked.ts';
+import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import { isStaged, stageViews } from './staged-views.ts';
+
+const OF_NETWORKS: readonly AnyNewEvent['type'][] = [
+  'peer.client_networks_set',
+  'site.networks_blocked',
+  'site.networks_released',
+];
 
 /** Ends a command in place of its append. It is thrown, so that no code after the command acts as if the change were made. */
 export class DryRun extends Error {
@@ -27,5 +34,8 @@ export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<Dr
   });
   const staged = stageViews(views);
   yield* staged.staging(routed);
-  return new DryRun(events.length, routingWithBlocked(views), routingWithBlocked(staged.views));
+  const [was, is] = routed.every(({ type }) => OF_NETWORKS.includes(type))
+    ? sitesNearChange(views, staged.views)
+    : [];
+  return new DryRun(events.length, routingWithBlocked(views, was), routingWithBlocked(staged.views, is));
 }
