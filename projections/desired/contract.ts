@@ -105,6 +105,16 @@ export interface SortedClass<Row = TableRoute> extends StepHead {
   readonly size: number;
   /** Stands for the rows in digests (firewall-digest.ts). */
   readonly sum: string;
+  /** Only at an exit: `blocks` are the networks of all sites, the same array in many tables (site-routes.ts). */
+  readonly shared?: Sharing<Row>;
+}
+
+/** One route takes every row of a shared list, apart from a few. A table may have further classes with the same prefix lengths. */
+export interface Sharing<Row = TableRoute> {
+  /** Without addresses. */
+  readonly route: Row;
+  /** The `addresses` of the rows that it leaves out, sorted. */
+  readonly except: readonly string[];
 }
 
 /** Classes in order of evaluation (route-table.ts). */

@@ -5,6 +5,7 @@ import { classKey, classOfRoute } from './firewall.ts';
 import { keyOfTraffic } from './pieces.ts';
 import { skipsLinkLocal } from './precedence.ts';
 import { findRow } from './route-table.ts';
+import { sharedRoute } from './site-routes.ts';
 
 /** Finds the route of a packet, as the kernel's chains do. The addresses are in hex. */
 export function findRoute(
@@ -35,7 +36,8 @@ export function findRoute(
     if (one.family !== family || one.spared?.some((spared) => findRow(spared.blocks, keyIn(spared))))
       continue;
     const found = one.narrowed ? findPiece(one) : findRow(one.blocks, keyIn(one))?.row;
-    if (found !== undefined) return found;
+    if (found === undefined || one.shared?.except.includes(found.addresses)) continue;
+    return one.shared ? sharedRoute(one.shared.route, found) : found;
   }
   return undefined;
 }

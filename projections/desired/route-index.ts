@@ -1,4 +1,5 @@
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
@@ -12,6 +13,7 @@ import { routeText } from './firewall-digest.ts';
 import { compareEqualPrefixes, matchesTraffic, matchKey } from './precedence.ts';
 import { relevantServices } from './relevant.ts';
 import { addressesOf, RouteTableEditor, rowsOf } from './route-table.ts';
+import { leadsToAllSites, SiteRoutes } from './site-routes.ts';
 
 type Editor = RouteTableEditor<TableRoute>;
 type Change = readonly [key: string, match: RouteView | undefined];
@@ -58,6 +60,9 @@ export class RouteIndex {
     RouteKey,
     { readonly route: RouteView; readonly keys: ReadonlySet<string> }
   >();
+  /** Those of them that exit here and lead to all sites. They have no rows of their own. */
+  readonly #sharing = new Map<RouteKey, TableRoute>();
+  readonly #siteRoutes = new SiteRoutes();
   readonly #services = new Map<ServiceId, IndexedService>();
   readonly #sources = new Map<PeerId, Editor>();
   readonly #captured: Editor = new RouteTableEditor<TableRoute>({
@@ -102,8 +107,19 @@ export class RouteIndex {
 
   #exitTables(): HostRoutes['exits'] {
     const tables = new Map<ServiceId | PeerId, Editor['table']>();
-    for (const [id, { source, own, ofSource }] of this.#services)
-      if (source !== this.#local) tables.set(id, own.table).set(source, ofSource.table);
+    const sites = this.#siteRoutes;
+    if (this.#sharing.size > 0) sites.follow(this.#views.sites());
+    const byService = groupBy(this.#sharing.values(), ({ service_id }) => service_id);
+    const bySource = groupBy(
+      this.#sharing.values(),
+      ({ service_id }) => this.#services.get(service_id)?.source,
+    );
+    for (const [id, { source, own, ofSource }] of this.#services) {
+      if (source === this.#local) continue;
+      tables.set(id, sites.extend(id, own.table, byService.get(id) ?? [], source));
+      tables.set(source, sites.extend(source, ofSource.table, bySource.get(source) ?? [], source));
+    }
+    sites.keepOnly(tables);
     return tables;
   }
 
@@ -126,8 +142,13 @@ export class RouteIndex {
   *#followSites(key: RouteKey, route: RouteView | undefined): Generator<Change> {
     const before = this.#following.get(key);
     const isOurs = route !== undefined && this.#services.has(route.service_id);
+    const shares =
+      isOurs && leadsToAllSites(route) && this.#services.get(route.service_id)?.source !== this.#local;
+    if (shares || this.#sharing.has(key)) this.#exits = undefined;
+    if (!shares) this.#sharing.delete(key);
+    else if (before?.route !== route || !this.#sharing.has(key)) this.#sharing.set(key, toTableRoute(route));
     const matches = new Map(
-      isOurs ? matchesOfRoute(this.#views, route).map((one) => [matchKey(one), one]) : [],
+      isOurs && !shares ? matchesOfRoute(this.#views, route).map((one) => [matchKey(one), one]) : [],
     );
     if (isOurs) this.#following.set(key, { route, keys: new Set(matches.keys()) });
     else this.#following.delete(key);

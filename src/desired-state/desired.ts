@@ -50,6 +50,14 @@ const NONE: readonly InnerNetwork[] = [];
 
 const jsonDigest = (part: unknown): string => sha256(JSON.stringify(part));
 
+/** All entries with `keep_source` have the same list, so it counts once. */
+const tproxyDigest = ({ entries, exits }: DesiredServices['tproxy']): string =>
+  jsonDigest([
+    entries.map((one) => ({ ...one, kept_sources: one.kept_sources && true })),
+    entries.find(({ kept_sources }) => kept_sources)?.kept_sources,
+    exits,
+  ]);
+
 /** Gives the routes as of its last step. Callers that overlap advance the same work. */
 function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRoutes): () => Work<Routes> {
   const { localPeer } = projections;
@@ -164,7 +172,7 @@ export function createDesired(deps: DesiredDeps): Desired {
     },
   );
   const hub = memoLast(hubOf);
-  const tproxyServices = servicesOf('tproxy', jsonDigest);
+  const tproxyServices = servicesOf('tproxy', tproxyDigest);
   const tproxy = memoLast(({ part, digest }: ReturnType<typeof tproxyServices>, tables: Routes['routes']) => {
     const sources = [...new Set(part.exits.map(({ peer_id }) => peer_id))];
     return {

@@ -4,11 +4,20 @@ import { pairChangedRoutes, sizeOf } from '../../projections/desired/route-table
 import type { EnginePath, EngineRoutes } from '../engines/contract.ts';
 import type { Difference } from './contract.ts';
 
+const isSameShare = (a: EngineRoutes[number], b: EngineRoutes[number] | undefined): boolean =>
+  a.blocks === b?.blocks &&
+  a.shared?.route.service_id === b.shared?.route.service_id &&
+  a.shared?.except.join() === b.shared?.except.join();
+
 /** Whether an engine treats both alike. Reads only the blocks that differ. */
 export function isSameRoutes(a: EngineRoutes, b: EngineRoutes): boolean {
   if (a === b) return true;
   if (sizeOf(a) !== sizeOf(b)) return false;
-  for (const [was, is] of pairChangedRoutes(a, b)) {
+  const [sharedA, sharedB] = [a.filter(({ shared }) => shared), b.filter(({ shared }) => shared)];
+  if (sharedA.length !== sharedB.length || !sharedA.every((one, at) => isSameShare(one, sharedB[at])))
+    return false;
+  const [ownA, ownB] = [a.filter(({ shared }) => !shared), b.filter(({ shared }) => !shared)];
+  for (const [was, is] of pairChangedRoutes(ownA, ownB)) {
     if (was?.service_id !== is?.service_id || was?.engine_choice !== is?.engine_choice) return false;
     // A narrowed route may have moved past its rivals in a block that was skipped.
     if (was?.engine_choice !== undefined && was.priority !== is?.priority) return false;

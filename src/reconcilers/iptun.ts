@@ -11,7 +11,7 @@ import { deviceName } from '../rules/shared/devices.ts';
 import type { Template } from '../rules/shared/finish.ts';
 import { createFrames } from '../rules/shared/frames.ts';
 import { commentsOf, NO_VALUES, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
-import { shapeOf } from '../rules/shared/select.ts';
+import { className, shapeOf } from '../rules/shared/select.ts';
 import {
   carriesIpv6,
   type DesiredTunnels,
@@ -165,6 +165,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       guardedEntries(desired),
       permits.exact,
       shapeOf(permits.classes),
+      permits.sites?.tunnels,
+      permits.sites?.lists.map((one) => [className(one), one.except]),
       isCapturing(desired.firewall),
       desired.firewall.applies_forward_rules,
       mss?.clamps,
@@ -187,7 +189,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     }
     maps = new Map([
       ...routeMaps(classes, values, maps, comments),
-      ...routeMaps(permits.classes, NO_VALUES, maps),
+      ...routeMaps([...permits.classes, ...(permits.sites?.lists ?? [])], NO_VALUES, maps),
       ...routeMaps(
         kept.entries.flatMap((one) => one.classes),
         kept.values,
@@ -210,19 +212,18 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
         .filter(({ family }) => family === 'ipv4')
         .map(({ linkIndex }) => linkIndex),
     );
-    const devices = desired.iptun.peers.flatMap(({ peer_id, mark }) =>
-      faults.has(peer_id) ? [] : deviceName(mark),
+    const devices = new Set(
+      desired.iptun.peers.flatMap(({ peer_id, mark }) => (faults.has(peer_id) ? [] : deviceName(mark))),
     );
-    const arrivals = links.filter(
-      ({ index, name }) => name !== 'lo' && addressed.has(index) && !devices.includes(name),
-    );
+    const others = links.filter(({ name }) => !devices.has(name));
+    const arrivals = others.filter(({ index, name }) => name !== 'lo' && addressed.has(index));
     const newLinks = links.filter(({ index }) => knownLinks.get(index) !== addressed.has(index));
     knownLinks = new Map(links.map(({ index }) => [index, addressed.has(index)]));
     const wanted = await neededParameters(kernel, {
       ipv6: carriesIpv6(desired),
       families,
-      devices,
-      links: links.map(({ name }) => name),
+      devices: [...devices],
+      links: others.map(({ name }) => name),
       arrivals: desired.firewall.services.length === 0 ? [] : arrivals.map(({ name }) => name),
     });
     return {

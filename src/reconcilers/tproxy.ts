@@ -62,7 +62,8 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
 
   const entriesOf = memoLast((entries: DesiredTproxy['entries'], masquerades?: readonly Masquerade[]) =>
     entries.map((one) => ({
-      ...toService(one),
+      // Only an exit checks sources, and each entry of a hub would repeat the networks of all sites.
+      ...toService(one.kept_sources ? { ...one, kept_sources: [] } : one),
       ...(one.kept_sources && masquerades?.length && { masquerades }),
     })),
   );
@@ -208,7 +209,7 @@ const describeService = (one: TproxyService): string =>
     one.fullyTransparent ? 'transparent' : '',
     one.spills ? 'overflow to the tunnel' : '',
     one.filtered ? 'forward rules' : '',
-    one.keptSources ? `sources ${one.keptSources.join(' ') || 'none'}` : '',
+    one.keptSources ? ['kept sources', ...one.keptSources].join(' ') : '',
     ...(one.masquerades ?? []).map(({ cidr, address }) => `${cidr} as ${address}`),
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
     describeTreatment(one),

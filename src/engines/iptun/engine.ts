@@ -1,4 +1,4 @@
-import { inSlices } from '../../../events/slices.ts';
+import { inSlices, type Work } from '../../../events/slices.ts';
 import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { UsageRow } from '../contract.ts';
@@ -17,7 +17,7 @@ import { PeerPaths } from './peer-paths.ts';
 import { look, newPeerState, type PeerState, restsUntil, steer } from './peer-state.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
 import { TARGETS } from './prober.ts';
-import { AEGIS_128L, encodePolicy, encodeSnapshot } from './snapshot.ts';
+import { AEGIS_128L, COMMON_POLICY, commonPolicy, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { fitOf, openTunnelSocket, pathMtu } from './socket.ts';
 import type { Probe } from './steering.ts';
 import { createTicker } from './ticker.ts';
@@ -124,6 +124,19 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     systemCall('tunnelPolicy', addon.tunnelPolicy(slot, state.number, encoded), state.peerId);
     state.policy = policy;
     behind = true;
+  }
+
+  function* setPolicies(peers: readonly TunnelPeer[]): Work {
+    const changed = peers.filter(({ peerId, policy }) => policy !== stateOf(peerId).policy);
+    const common = commonPolicy(changed.map(({ policy }) => policy));
+    if (common !== undefined) {
+      const encoded = yield* encodePolicy(common, undefined, () => 0);
+      systemCall('tunnelPolicy', addon.tunnelPolicy(slot, COMMON_POLICY, encoded));
+    }
+    for (const { peerId, policy } of changed) {
+      const state = stateOf(peerId);
+      setPolicy(state, policy, yield* encodePolicy(policy, state.policy, serviceNumber, common));
+    }
   }
 
   /** Gives the threads what is true now. */
@@ -335,11 +348,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     // Nothing reaches a device that is about to go.
     if (leaving.length > 0) publishOrSay();
     // Policies come first: a device that fails must not keep a deleted route open.
-    for (const { peerId, policy } of next.peers) {
-      const state = stateOf(peerId);
-      if (policy !== state.policy)
-        setPolicy(state, policy, await inSlices(encodePolicy(policy, state.policy, serviceNumber)));
-    }
+    await inSlices(setPolicies(next.peers));
     for (const state of leaving) await release(state);
     const present = keepsDevices ? undefined : new Map((await rt.links()).map((link) => [link.index, link]));
     const now = clock.monotonic();

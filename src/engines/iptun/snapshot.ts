@@ -182,31 +182,80 @@ export function encodeSnapshot(
   return out.done();
 }
 
-const BLOCK = { plain: 0, shared: 1, narrowed: 2 } as const;
+type Class = TunnelPolicy['exits']['classes'][number];
+
+const BLOCK = { plain: 0, shared: 1, narrowed: 2, common: 3 } as const;
+
+/** `kCommonPolicy` of native/tunnel/policy.h. */
+export const COMMON_POLICY = 0;
+
+/** The lists that these policies share, as the exits of one policy. Undefined if they share none. */
+export function commonPolicy(policies: readonly TunnelPolicy[]): TunnelPolicy | undefined {
+  const lists = new Map(
+    policies.flatMap(({ exits }) =>
+      exits.classes.flatMap(({ shared, ...one }) => (shared ? [[one.blocks, one] as const] : [])),
+    ),
+  );
+  if (lists.size === 0) return undefined;
+  return {
+    entries: { fallback: null, classes: [] },
+    exits: { fallback: null, classes: [...lists.values()] },
+  };
+}
+
+function encodeSharing(
+  out: Writer,
+  { blocks, shared }: Class,
+  common: TunnelPolicy | undefined,
+  service: number,
+) {
+  const lists = common?.exits.classes ?? [];
+  const before = lists.slice(
+    0,
+    lists.findIndex((one) => one.blocks === blocks),
+  );
+  out.u8(BLOCK.common);
+  out.u32(before.reduce((sum, one) => sum + one.blocks.length, 0));
+  out.u32(blocks.length);
+  out.u32(service);
+  out.u32(shared?.except.length ?? 0);
+  for (const addresses of shared?.except ?? []) out.hex(addresses);
+}
+
+function encodeHead(out: Writer, { family, source_length, dest_length }: Class): void {
+  out.u8(family === 'ipv4' ? 4 : 6);
+  out.u8(source_length ?? ANY_ADDRESS);
+  out.u8(dest_length ?? ANY_ADDRESS);
+}
 
 /**
  * Refers to the blocks of `previous`, the policy that the threads have, instead of repeating them. `serviceNumber` gives the
- * number that limits of the same peer name.
+ * number that limits of the same peer name. The threads must have `common`, the result of `commonPolicy`.
  */
 export function* encodePolicy(
   policy: TunnelPolicy,
   previous: TunnelPolicy | undefined,
   serviceNumber: (serviceId: string) => number,
+  common?: TunnelPolicy,
 ): Work<Buffer> {
   const out = new Writer();
   for (const side of ['entries', 'exits'] as const) {
     const { fallback, classes } = policy[side];
     const known = new Map<unknown, number>();
-    for (const { blocks } of previous?.[side].classes ?? [])
-      for (const block of blocks) known.set(block, known.size);
+    for (const { blocks, shared } of previous?.[side].classes ?? [])
+      for (const block of shared ? [] : blocks) known.set(block, known.size);
     out.u32(fallback === null ? NO_SERVICE : serviceNumber(fallback));
-    out.u32(classes.reduce((sum, { blocks }) => sum + blocks.length, 0));
-    for (const { family, source_length, dest_length, narrowed, blocks } of classes)
+    out.u32(classes.reduce((sum, { blocks, shared }) => sum + (shared ? 1 : blocks.length), 0));
+    for (const one of classes) {
+      const { narrowed, blocks, shared } = one;
+      if (shared !== undefined) {
+        encodeHead(out, one);
+        encodeSharing(out, one, common, serviceNumber(shared.route.service_id));
+        continue;
+      }
       for (const block of blocks) {
         const index = known.get(block);
-        out.u8(family === 'ipv4' ? 4 : 6);
-        out.u8(source_length ?? ANY_ADDRESS);
-        out.u8(dest_length ?? ANY_ADDRESS);
+        encodeHead(out, one);
         out.u8(index !== undefined ? BLOCK.shared : narrowed ? BLOCK.narrowed : BLOCK.plain);
         out.u32(index ?? block.length);
         if (index !== undefined) continue;
@@ -217,6 +266,7 @@ export function* encodePolicy(
         }
         yield;
       }
+    }
   }
   return out.done();
 }

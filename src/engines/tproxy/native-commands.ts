@@ -100,13 +100,27 @@ function keysOf(block: readonly EngineRoute[]): string {
 const choicesOf = (block: readonly EngineRoute[]): string =>
   block.map((route) => route.engine_choice).join('');
 
+const NO_KEYS = Buffer.alloc(0);
+const packKeys = (blocks: EngineRoutes[number]['blocks']) =>
+  Buffer.from(blocks.map(keysOf).join(''), 'latin1');
+
+const lists = new WeakMap<EngineRoutes[number]['blocks'], Buffer>();
+
+/** The relay keeps one copy of a Buffer that a command names several times. */
+function sharedKeys(blocks: EngineRoutes[number]['blocks']): Buffer {
+  const keys = lists.get(blocks) ?? packKeys(blocks);
+  lists.set(blocks, keys);
+  return keys;
+}
+
 export const relayRules = (routes: EngineRoutes) =>
-  routes.map(({ family, source_length, dest_length, narrowed, blocks }) => ({
+  routes.map(({ family, source_length, dest_length, narrowed, blocks, shared }) => ({
     width: family === 'ipv4' ? 4 : 16,
     source: source_length ?? ANY,
     destination: dest_length ?? ANY,
-    keys: Buffer.from(blocks.map(keysOf).join(''), 'latin1'),
-    choices: Buffer.from(narrowed ? blocks.map(choicesOf).join('') : '', 'hex'),
+    keys: shared ? Buffer.from(shared.except.join(''), 'hex') : packKeys(blocks),
+    list: shared ? sharedKeys(blocks) : NO_KEYS,
+    choices: narrowed ? Buffer.from(blocks.map(choicesOf).join(''), 'hex') : NO_KEYS,
   }));
 
 export type RulesOfExit = Pick<TproxyExit, 'serviceId' | 'allowed'>;

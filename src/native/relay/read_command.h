@@ -1,6 +1,8 @@
 // Reads a `RelayCommand` of src/engines/tproxy/native-commands.ts, field by field.
 #pragma once
 
+#include <map>
+
 #include "../napi.h"
 #include "config/commands.h"
 
@@ -9,7 +11,7 @@ namespace arctic::relay {
 // A JavaScript object. Its first missing or malformed field throws a TypeError with that field's name.
 class Fields {
  public:
-  Fields(napi_env env, napi_value object) : env_(env), object_(object) {}
+  Fields(napi_env env, napi_value object, Fields* root = nullptr) : env_(env), object_(object), root_(root ? root : this) {}
 
   bool ok() const { return ok_; }
   template <typename Value>
@@ -24,9 +26,21 @@ class Fields {
   }
 
  private:
+  using SharedBytes = std::shared_ptr<const std::vector<uint8_t>>;
+
   bool Convert(napi_value from, bool& to) { return napi_get_value_bool(env_, from, &to) == napi_ok; }
   bool Convert(napi_value from, std::string& to) { return ReadText(env_, from, &to); }
   bool Convert(napi_value from, Bytes& to) { return ReadBytes(env_, from, &to); }
+  // A Buffer that a command names several times is copied once. An empty one gives null.
+  bool Convert(napi_value from, SharedBytes& to) {
+    Bytes bytes;
+    if (!Convert(from, bytes)) return false;
+    if (bytes.length == 0) return true;
+    SharedBytes& copy = root_->copies_[{bytes.data, bytes.length}];
+    if (!copy) copy = std::make_shared<std::vector<uint8_t>>(bytes.data, bytes.data + bytes.length);
+    to = copy;
+    return true;
+  }
   template <size_t kLength>
   bool Convert(napi_value from, std::array<uint8_t, kLength>& to) {
     Bytes bytes;
@@ -53,7 +67,7 @@ class Fields {
       to = static_cast<Value>(number);
       return number >= 0 && static_cast<int64_t>(to) == number;
     } else {
-      Fields inner(env_, from);
+      Fields inner(env_, from, root_);
       Read(inner, to);
       return inner.ok();
     }
@@ -61,6 +75,8 @@ class Fields {
 
   const napi_env env_;
   const napi_value object_;
+  Fields* const root_;
+  std::map<std::pair<const uint8_t*, size_t>, SharedBytes> copies_;
   bool ok_ = true;
 };
 
@@ -126,7 +142,7 @@ inline void Read(Fields& in, PeerAddress& to) {
 
 inline void Read(Fields& in, RuleClass& to) {
   Bytes keys, choices;
-  in("width", to.width)("source", to.source)("destination", to.destination)("keys", keys)("choices", choices);
+  in("width", to.width)("source", to.source)("destination", to.destination)("keys", keys)("choices", choices)("list", to.list);
   to.keys.assign(keys.data, keys.data + keys.length);
   in.Require("routes", to.Complete(Reader(choices.data, choices.length)));
 }

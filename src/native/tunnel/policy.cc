@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "../base/sorted_keys.h"
+
 namespace arctic::tunnel {
 namespace {
 
@@ -44,36 +46,59 @@ Transport ReadTransport(const Packet& packet, const uint8_t* bytes, size_t lengt
   return at + 4 <= length ? Transport{protocol, Read16(bytes + at), Read16(bytes + at + 2)} : Transport{protocol};
 }
 
-constexpr uint8_t kSharedBlock = 1, kNarrowedBlock = 2;
+constexpr uint8_t kSharedBlock = 1, kNarrowedBlock = 2, kCommonBlocks = 3;
 
 }  // namespace
 
-std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length, const Policy* previous) {
+std::shared_ptr<const Policy> Policy::Parse(const uint8_t* bytes, size_t length, const Policy* previous, std::shared_ptr<const Policy> common) {
   Reader in(bytes, length);
   auto policy = std::make_shared<Policy>();
-  const bool sound = policy->entries_.Read(in, previous ? &previous->entries_ : nullptr) &&
-                     policy->exits_.Read(in, previous ? &previous->exits_ : nullptr);
+  policy->common_ = std::move(common);
+  const Side* lists = policy->common_ ? &policy->common_->exits_ : nullptr;
+  const bool sound = policy->entries_.Read(in, previous ? &previous->entries_ : nullptr, lists) &&
+                     policy->exits_.Read(in, previous ? &previous->exits_ : nullptr, lists);
   return sound && in.left() == 0 ? policy : nullptr;
 }
 
-bool Policy::Side::Read(Reader& in, const Side* previous) {
+bool Policy::Side::ReadCommon(Reader& in, const Side* common, uint32_t first, size_t key, Class* to) {
+  const uint32_t count = in.U32();
+  to->service = in.U32();
+  const uint32_t exceptions = in.U32();
+  if (!in.ok() || common == nullptr || key == 0 || to->service == kNoService || exceptions > in.left() / key) return false;
+  if (first > common->blocks.size() || count > common->blocks.size() - first) return false;
+  for (uint32_t at = first; at < first + count; ++at) {
+    const Block* block = common->blocks[at].get();
+    if (block->key != key || block->choice_width != 0) return false;
+    if (!block->services.empty()) to->blocks.push_back(block);
+  }
+  to->except.resize(exceptions * key);
+  if (exceptions > 0) in.Copy(to->except.data(), to->except.size());
+  return true;
+}
+
+bool Policy::Side::Read(Reader& in, const Side* previous, const Side* common) {
   fallback = in.U32();
   for (uint32_t count = in.U32(); count > 0; --count) {
     const uint8_t family = in.U8(), source = in.U8(), dest = in.U8(), kind = in.U8();
     const uint32_t number = in.U32();
-    if (!in.ok() || (family != 4 && family != 6) || kind > kNarrowedBlock) return false;
+    if (!in.ok() || (family != 4 && family != 6) || kind > kCommonBlocks) return false;
     const bool shared = kind == kSharedBlock;
     const size_t address = family == 4 ? 4 : 16;
     for (const uint8_t prefix : {source, dest})
       if (prefix != kAnyAddress && prefix > address * 8) return false;
     const size_t key = (source == kAnyAddress ? 0 : address) + (dest == kAnyAddress ? 0 : address);
+    if (kind == kCommonBlocks) {
+      classes.push_back({family, source, dest, false, {}});
+      if (!ReadCommon(in, common, number, key, &classes.back())) return false;
+      continue;
+    }
     if (shared && (previous == nullptr || number >= previous->blocks.size())) return false;
     const size_t choice_width = kind == kNarrowedBlock ? address : 0;
     const Block* block = blocks.emplace_back(shared ? previous->blocks[number] : ReadBlock(in, key, number, choice_width)).get();
     if (block == nullptr || block->key != key) return false;
     const bool narrowed = block->choice_width != 0;
     if (narrowed && block->choice_width != address) return false;
-    const Class* last = classes.empty() ? nullptr : &classes.back();
+    const Class* last = classes.empty() || classes.back().service != kNoService ? nullptr : &classes.back();
     if (last == nullptr || last->family != family || last->source != source || last->dest != dest || last->narrowed != narrowed)
       classes.push_back({family, source, dest, narrowed, {}});
     if (!block->services.empty()) classes.back().blocks.push_back(block);
@@ -116,16 +141,12 @@ uint32_t Policy::Side::Find(const Question& question) const {
     });
     if (found == one.blocks.end()) continue;
     const Block* block = *found;
-    size_t low = 0, high = block->services.size() - 1;
-    while (low < high) {
-      const size_t middle = (low + high) / 2;
-      if (memcmp(block->keys.data() + middle * block->key, wanted, block->key) < 0) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
+    if (one.service != kNoService) {
+      if (HasKey(block->keys, wanted, block->key) && !HasKey(one.except, wanted, block->key)) return one.service;
+      continue;
     }
-    while (memcmp(block->keys.data() + low * block->key, wanted, block->key) == 0) {
+    size_t low = FirstKey(block->keys, wanted, block->key);
+    while (IsKeyAt(block->keys, low, wanted, block->key)) {
       if (!one.narrowed || block->choices[low].Takes(dest, protocol, port)) return block->services[low];
       if (++low < block->services.size()) continue;
       if (++found == one.blocks.end()) break;

@@ -22,6 +22,8 @@ struct Use {
   uint8_t protocol = 0;
   uint16_t port = 0;
 };
+// The id of the policy whose blocks other policies refer to. No peer has it.
+constexpr uint32_t kCommonPolicy = 0;
 // Longest prefix "does not look at this side".
 constexpr uint8_t kAnyAddress = 0xff;
 
@@ -32,12 +34,15 @@ constexpr uint8_t kAnyAddress = 0xff;
 //       u8 0, u32 number of routes; each source and destination address (4 or 16 bytes, absent when not looked at), u32 service
 //       u8 1, u32 index of a block in the same side of the previous policy, which both then share
 //       u8 2, like 0, and each route ends with its choice (route_choice.h)
-// Adjacent blocks of one kind with the same family and lengths are one class, in ascending order. Of equal addresses the first
-// route that takes the packet counts.
+//       u8 3, u32 index of a block among the exits of the common policy, u32 number of its blocks from there on, u32 service of all
+//             their routes, u32 number of exceptions; each the addresses of a route that does not count, in ascending order
+// An entry of kind 3 is a class of its own, and has no index. Adjacent blocks of another kind with the same family and lengths are one
+// class, in ascending order. Of equal addresses the first route that takes the packet counts.
 class Policy {
  public:
   // Null when the bytes are not a policy.
-  static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length, const Policy* previous = nullptr);
+  static std::shared_ptr<const Policy> Parse(const uint8_t* bytes, size_t length, const Policy* previous = nullptr,
+                                             std::shared_ptr<const Policy> common = nullptr);
 
   // The service a packet of ours to the peer belongs to.
   Use Outbound(const Packet& packet, const uint8_t* bytes, size_t length) const;
@@ -60,6 +65,9 @@ class Policy {
     uint8_t family, source, dest;
     bool narrowed;
     std::vector<const Block*> blocks;  // None is empty.
+    // Of a class with the blocks of the common policy.
+    uint32_t service = kNoService;
+    std::vector<uint8_t> except = {};
   };
   // A packet as the routes see it: an answer is turned round.
   struct Question {
@@ -74,7 +82,8 @@ class Policy {
     std::vector<std::shared_ptr<const Block>> blocks;
     std::vector<Class> classes;
     bool empty() const { return fallback == kNoService && classes.empty(); }
-    bool Read(Reader& in, const Side* previous);
+    bool Read(Reader& in, const Side* previous, const Side* common);
+    static bool ReadCommon(Reader& in, const Side* common, uint32_t first, size_t key, Class* to);
     uint32_t Find(const Question& question) const;
   };
 
@@ -84,6 +93,7 @@ class Policy {
 
   Side entries_;  // This host is the source.
   Side exits_;    // The peer is.
+  std::shared_ptr<const Policy> common_;
 };
 
 }  // namespace arctic::tunnel

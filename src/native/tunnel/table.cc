@@ -56,7 +56,9 @@ Cipher* ReceiveKey::Of(Aead aead) {
 
 bool TableBuilder::SetPolicy(uint32_t id, const uint8_t* bytes, size_t length) {
   const auto previous = policies_.find(id);
-  auto policy = Policy::Parse(bytes, length, previous == policies_.end() ? nullptr : previous->second.get());
+  const auto common = id == kCommonPolicy ? policies_.end() : policies_.find(kCommonPolicy);
+  auto policy = Policy::Parse(bytes, length, previous == policies_.end() ? nullptr : previous->second.get(),
+                              common == policies_.end() ? nullptr : common->second);
   if (!policy) return false;
   policies_[id] = std::move(policy);
   return true;

@@ -307,7 +307,7 @@ export const sparedName = (one: Head, spared: Head): string =>
   `${className(one)}_${spared.source_length === one.source_length ? 'local' : 'own'}${spared.dest_length}`;
 
 /** Two masked loads rather than one: a mask of 4 bytes has a fast path in the kernel, and 16 bytes are the most one can have. */
-function loadKey({ family, source_length, dest_length }: ClassHead, view: View): NftExpression[] {
+export function loadKey({ family, source_length, dest_length }: ClassHead, view: View): NftExpression[] {
   const { length } = ADDRESSES[family];
   const load = (side: 'source' | 'dest', prefix: number, slot: number): NftExpression[] => [
     loadAddress(family, side, view, slot),

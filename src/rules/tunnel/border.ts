@@ -9,6 +9,7 @@ import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../k
 import {
   compare,
   goTo,
+  interfaceNameBytes,
   jumpTo,
   loadCt,
   loadMeta,
@@ -28,17 +29,19 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
-import { DEVICES } from '../shared/devices.ts';
+import { DEVICES, deviceName } from '../shared/devices.ts';
 import { forEachKey, loadNoPort, withoutOpener } from '../shared/flow-keys.ts';
 import { accept, devicesSet, isOriginal, isReply, markSent, notAnError } from '../shared/packets.ts';
 import {
   ADDRESSES,
+  className,
   describeClass,
   FAMILIES,
   HEADERS,
   ICMP_HEADER,
   ifIcmpError,
   loadAddress,
+  loadKey,
   lookupsOf,
   matchClass,
   peek,
@@ -46,15 +49,46 @@ import {
 import { LABEL, MARK } from '../state.ts';
 import { admitConnection } from './connections.ts';
 import { discard } from './openers.ts';
-import type { Permits } from './permits.ts';
+import type { Permits, SitePermits } from './permits.ts';
 import { PAIRS, TUNNELS } from './twins.ts';
 import { ifExpected, restoreCopy } from './way-back.ts';
 
 const EXACT = 'checked_by_engine';
+const TO_SITES = 'reach_all_sites';
 /** The register behind the longest key of a flow. */
 const SPARE = 12;
 
-export const borderSet = ({ exact }: Permits): NftSet => devicesSet(EXACT, exact);
+type SiteList = SitePermits['lists'][number];
+
+const exceptName = (list: SiteList): string => `${className(list)}_except`;
+
+export const borderSets = ({ exact, sites }: Permits): readonly NftSet[] => [
+  devicesSet(EXACT, exact),
+  devicesSet(TO_SITES, sites?.tunnels ?? []),
+  ...(sites?.lists ?? []).map(
+    (list): NftSet => ({
+      name: exceptName(list),
+      keyTypes: [`${list.family}_addr`, 'ifname'],
+      elements: [
+        ...new Set(list.except.map(([tunnel, network]) => network + interfaceNameBytes(deviceName(tunnel)))),
+      ].map((key) => ({ key })),
+    }),
+  ),
+];
+
+const toSitesRule = (list: SiteList): NftRule => ({
+  comment: `a route to all sites permits it, ${describeClass({ of: list, head: list })}`,
+  expressions: [
+    loadMeta('iifname'),
+    lookupSet(TO_SITES),
+    ...matchFamily(list.family),
+    ...matchClass({ of: list, head: list }, 'packet'),
+    ...loadKey(list, 'packet'),
+    loadMeta('iifname', ADDRESSES[list.family].length / 4),
+    notInSet(exceptName(list)),
+    accept,
+  ],
+});
 
 /** These follow the load of a tunnel's mark. */
 const ofAnotherSide = [loadMeta('iifname', 1), notInSet(PAIRS)];
@@ -128,7 +162,7 @@ const markForSourceChecks: readonly NftRule[] = [
 
 /** `checkSource`: the rules of kept-sources.ts. */
 export const borderChains = (
-  { exact, classes }: Permits,
+  { exact, classes, sites }: Permits,
   checkSource: readonly NftRule[],
   shortcuts: readonly NftRule[],
 ): readonly NftChain[] => [
@@ -176,6 +210,7 @@ export const borderChains = (
     name: 'permit',
     rules: [
       ...(exact.length > 0 ? [checkedByEngine] : []),
+      ...(sites?.lists ?? []).map(toSitesRule),
       ...lookupsOf(classes).map((one) => ({
         comment: `a route permits it, ${one.of.device}, ${describeClass(one)}`,
         expressions: [

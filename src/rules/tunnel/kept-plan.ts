@@ -4,10 +4,11 @@ import { groupBy } from '../../../events/group-by.ts';
 import { familyOf } from '../../../events/net/cidr.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
 import type { Work } from '../../../events/slices.ts';
-import type { RouteClass } from '../../../projections/desired/contract.ts';
+import type { RouteClass, RouteTable } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts';
+import { expandShared } from '../../../projections/desired/site-routes.ts';
 import type { Masquerade } from '../../engines/tproxy/contract.ts';
 import type { Address, IpFamily, TrackedFlow } from '../../kernel/contract.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
@@ -32,7 +33,8 @@ export function ownSources(
   addresses: readonly Address[],
 ): Partial<Record<IpFamily, string>> {
   const hosts = addresses
-    .filter(({ temporary, duplicate }) => !temporary && !duplicate)
+    // Each tunnel's device has a link-local address.
+    .filter(({ cidr, temporary, duplicate }) => !temporary && !duplicate && !cidr.startsWith('fe80:'))
     .map(({ cidr, family }) => cidr.replace(/\d+$/, family === 'ipv4' ? '32' : '128'));
   const found = networks.flatMap((network) => {
     const host = hosts.find((one) => isWithin(one, network));
@@ -63,6 +65,14 @@ function ownOf(
   };
 }
 
+const expansions = new WeakMap<RouteTable, RouteTable>();
+/** These maps name the service of each route, so they cannot share a list. */
+function expanded(table: RouteTable): RouteTable {
+  const known = expansions.get(table) ?? expandShared(table);
+  expansions.set(table, known);
+  return known;
+}
+
 /** Run the result one at a time. A change of routes cuts only those routes again. */
 export function createKeptPlan() {
   let cutters = new Map<string, NarrowedRoutes>();
@@ -87,7 +97,7 @@ export function createKeptPlan() {
       if (networks === undefined) continue;
       const isMixed = services.some(({ kept_sources }) => kept_sources === undefined);
       const classes = [];
-      for (const one of (isMixed && tproxy.routes.get(peer_id)) || []) {
+      for (const one of isMixed ? expanded(tproxy.routes.get(peer_id) ?? []) : []) {
         const head = { device: deviceName(mark), isMap: true } as const;
         const name = className({ ...one, ...head });
         const cutter = before.get(name) ?? new NarrowedRoutes();

@@ -60,7 +60,7 @@ import { isUnderWay } from '../shared/shortcuts.ts';
 import type { SecondLook } from '../shared/table-frame.ts';
 import { skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
-import { borderChains, borderSet, otherAnswers } from './border.ts';
+import { borderChains, borderSets, otherAnswers } from './border.ts';
 import { compileConnections, ofRelay, onlyTunneled, routeTrial } from './connections.ts';
 import {
   carriesIpv6,
@@ -223,7 +223,7 @@ export function tunnelTemplate(
       ...sets,
       pairs,
       ...wayBackSets,
-      borderSet(permits),
+      ...borderSets(permits),
       ...sources.sets,
       ...openerSets,
       ...probeSets,

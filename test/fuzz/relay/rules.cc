@@ -210,6 +210,11 @@ void RulesAlone() {
   for (int third = 0; third <= 200; ++third) {
     Require(allows({odd}, ("10.0." + std::to_string(third) + ".7").c_str()) == (third % 2 == 1), "each of many rules");
   }
+  RuleClass shared = to("10.0.5.0", 24);
+  shared.list = std::make_shared<std::vector<uint8_t>>(odd.keys);
+  for (int third = 0; third <= 200; ++third) {
+    Require(allows({shared}, ("10.0." + std::to_string(third) + ".7").c_str()) == (third % 2 == 1 && third != 5), "a shared list");
+  }
   for (const Address& network : {Ip("10.170.85.3"), Ip("fd02:aa55::f00f")}) {
     for (uint8_t length = 0; length <= network.width * 8; ++length) {
       for (int bit = 0; bit < network.width * 8; ++bit) {

@@ -340,7 +340,38 @@ void FuzzSharedBlocks() {
   }
 }
 
+// A class with the two blocks of the common policy and one exception, ahead of a class of its own with the same lengths.
+void FuzzCommonBlocks() {
+  std::vector<uint8_t> list, bytes;
+  for (const uint32_t word : {kNoService, 0u, kNoService, 2u}) Put32(&list, word);
+  for (uint32_t block = 0; block < 2; ++block) {
+    list.insert(list.end(), {4, kAnyAddress, 8, 0});
+    for (const uint32_t word : {2u, 4 * block + 1, 0u, 4 * block + 3, 0u}) Put32(&list, word);
+  }
+  const auto excepted = static_cast<uint32_t>(Pick(9));
+  for (const uint32_t word : {kNoService, 0u, kNoService, 2u}) Put32(&bytes, word);
+  bytes.insert(bytes.end(), {4, kAnyAddress, 8, 3});
+  for (const uint32_t word : {0u, 2u, 70u, 1u, excepted}) Put32(&bytes, word);
+  bytes.insert(bytes.end(), {4, kAnyAddress, 8, 0});
+  for (const uint32_t word : {1u, 3u, 80u}) Put32(&bytes, word);
+  Require(Policy::Parse(bytes.data(), bytes.size()) == nullptr, "no blocks without a common policy");
+  const auto policy = Policy::Parse(bytes.data(), bytes.size(), nullptr, Policy::Parse(list.data(), list.size()));
+  Require(policy != nullptr, "common blocks are taken");
+  Mutate(&bytes);
+  const auto mutated = Policy::Parse(bytes.data(), bytes.size(), nullptr, Policy::Parse(list.data(), list.size()));
+  std::vector<uint8_t> packet = MakePacket(false, kUdp, 8, 0);
+  for (uint8_t first = 0; first < 10; ++first) {
+    packet[16] = first;
+    Packet parsed;
+    Require(ParsePacket(packet.data(), packet.size(), &parsed), "packet");
+    const uint32_t service = first % 2 == 1 && first < 8 && first != excepted ? 70 : first == 3 ? 80 : kNoService;
+    Require(policy->Inbound(parsed, packet.data(), packet.size()).service == service, "the service of a common route");
+    if (mutated) mutated->Inbound(parsed, packet.data(), packet.size());
+  }
+}
+
 void FuzzPolicy() {
+  FuzzCommonBlocks();
   std::vector<uint8_t> bytes = MakePolicy();
   Require(Policy::Parse(bytes.data(), bytes.size()) != nullptr, "a sound policy is taken");
   Mutate(&bytes);

@@ -11,6 +11,7 @@
 
 #include "../../base/reader.h"
 #include "../../base/route_choice.h"
+#include "../../base/sorted_keys.h"
 #include "../wire/frames.h"
 
 namespace arctic::relay {
@@ -40,6 +41,8 @@ struct RuleClass {
   std::vector<uint8_t> keys;
   // One for each key if the routes are narrowed, else none.
   std::vector<RouteChoice> choices;
+  // Sorted keys that many services share, or null. With it the class allows these, and `keys` are the exceptions.
+  std::shared_ptr<const std::vector<uint8_t>> list = nullptr;
 
   size_t key_length() const { return (source == kAny ? 0 : width) + (destination == kAny ? 0 : width); }
 
@@ -50,6 +53,7 @@ struct RuleClass {
     while (!in.done()) {
       if (!choices.emplace_back().Read(in, width)) return false;
     }
+    if (list) return choices.empty() && list->size() % key_length() == 0;
     return choices.empty() || choices.size() == keys.size() / key_length();
   }
 
@@ -60,18 +64,9 @@ struct RuleClass {
     if ((destination == kAny ? 0 : destination) < min_prefix) return false;
     uint8_t wanted[32];
     WriteNetwork(open.destination, destination, WriteNetwork(open.source, source, wanted));
-    const size_t count = keys.size() / length;
-    size_t low = 0;
-    for (size_t high = count; low < high;) {
-      const size_t middle = (low + high) / 2;
-      if (memcmp(keys.data() + middle * length, wanted, length) < 0) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    for (; low < count && memcmp(keys.data() + low * length, wanted, length) == 0; low += 1) {
-      if (choices.empty() || choices[low].Takes(open.destination.bytes, IPPROTO_TCP, open.destination_port)) return true;
+    if (list) return HasKey(*list, wanted, length) && !HasKey(keys, wanted, length);
+    for (size_t at = FirstKey(keys, wanted, length); IsKeyAt(keys, at, wanted, length); at += 1) {
+      if (choices.empty() || choices[at].Takes(open.destination.bytes, IPPROTO_TCP, open.destination_port)) return true;
     }
     return false;
   }
