@@ -114,6 +114,7 @@ async function assemble(
     record: enforcement.record,
     recordAtOnce: core.record,
   });
+  core.log.subscribe((events) => events.some(({ type }) => type === 'peer.reachable') && conditions.wake());
   const sharedAddress = createSharedAddressWatch({
     ...core,
     site: () => core.views.sites().get(core.views.peers.get(identity.peerId)?.site_id),

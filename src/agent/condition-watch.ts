@@ -38,7 +38,7 @@ export function createConditionWatch({
 }: ConditionWatchDeps) {
   const history = createConditionRecord(host, clock);
   let standing: readonly Finding[] = [];
-  let [due, dueIfIdle] = [0, 0];
+  let [due, dueIfIdle, dueIfWoken] = [0, 0, 0];
   let seen = { state: '', since: 0 };
 
   function attempt(work: () => void): void {
@@ -61,6 +61,7 @@ export function createConditionWatch({
     dueIfIdle = isSteady ? begun + PAUSE.mostMs : 0;
     const pause = (clock.monotonic() - begun) * PAUSE.factor;
     due = begun + Math.min(PAUSE.mostMs, Math.max(least, pause));
+    dueIfWoken = begun + Math.min(PAUSE.mostMs, Math.max(PAUSE.leastMs, pause));
   }
 
   function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {
@@ -79,6 +80,10 @@ export function createConditionWatch({
 
   return {
     start: looks.start,
+    /** Ends a rest. The end of a condition dates the end of an outage, so a peer's return must not wait for the next evaluation. */
+    wake(): void {
+      [due, dueIfIdle] = [dueIfWoken, 0];
+    },
     /** Never throws. */
     stop(): void {
       looks.stop();
