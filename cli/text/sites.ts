@@ -96,30 +96,42 @@ export function withJoinedOutages(story: Story, sites: readonly SiteState[]): St
   const down = sites.filter(({ state, text }) => state === 'down' && ['down', 'unreachable'].includes(text));
   const siteOf = new Map(down.flatMap((site) => site.gateways.map(({ id }) => [id, site])));
   const lostIn = ({ site_ids }: ClusterIncident) => site_ids.flatMap((id) => siteOf.get(id) ?? []);
+  const heard = new Set(
+    sites.flatMap(({ links, gateways }) => (links.length > 0 ? gateways.map(({ name }) => name) : [])),
+  );
+  const isHearsay = ({ cause, consequences }: ClusterIncident): boolean =>
+    cause === 'exit_down' && consequences.every((one) => one.cause !== cause || !heard.has(one.host));
   const isOutage = (one: ClusterIncident): boolean =>
-    ['peer-unreachable', 'exit_down'].includes(one.cause) &&
-    lostIn(one).length > 0 &&
-    namedServices(one.cause, one.services).length === 0;
-  const outages = story.incidents.filter(isOutage);
-  const others = story.incidents.filter((one) => !isOutage(one));
+    (lostIn(one).length > 0
+      ? ['peer-unreachable', 'peer-pending', 'exit_down'].includes(one.cause)
+      : isHearsay(one)) && namedServices(one.cause, one.services).length === 0;
+  const [outages, others] = [
+    story.incidents.filter(isOutage),
+    story.incidents.filter((one) => !isOutage(one)),
+  ];
+  const explained = new Set(others.flatMap(lostIn));
+  const lost = down.filter((site) => !explained.has(site));
   const [first] = outages;
-  if (first === undefined || outages.length <= MAX_OUTAGES) {
-    const told = outages.map((one) => {
-      const [site] = lostIn(one);
-      return one.cause === 'exit_down'
-        ? { ...one, summary: `${site?.name} is ${site?.text}`, detail: null }
-        : one;
-    });
-    return { ...story, incidents: [...told, ...others] };
-  }
-  const names = [...new Set(outages.flatMap(lostIn))].map(({ name }) => name);
-  const joined = {
-    ...first,
-    severity: worst(outages.map(({ severity }) => severity)),
+  if (first === undefined || lost.length === 0) return story;
+  const shared = { ...first, severity: worst(outages.map(({ severity }) => severity)), services: [] };
+  const ofSite = (site: SiteState): ClusterIncident =>
+    outages.find((one) => one.cause === 'peer-unreachable' && lostIn(one).includes(site)) ?? {
+      ...shared,
+      from: site.since,
+      summary: `${site.name} is ${site.text}`,
+      detail: null,
+    };
+  const names = lost.map(({ name }) => name);
+  const ofAll = {
+    ...shared,
     from: null,
-    summary: `${names.length} sites are ${lostIn(first)[0]?.text}`,
+    summary: `${names.length} sites are ${lost[0]?.text}`,
     detail: listText(names, 4),
-    services: [],
   };
-  return { ...story, incidents: [joined, ...others] };
+  const missing = story.missing.filter(({ peer_id }) => !siteOf.has(peer_id));
+  return {
+    ...story,
+    missing,
+    incidents: [...(lost.length > MAX_OUTAGES ? [ofAll] : lost.map(ofSite)), ...others],
+  };
 }

@@ -113,7 +113,14 @@ function healthOf(site: Site, index: SiteIndex): Health {
   if (gateway === undefined) return health('no_gateway');
   if (site.state === 'not_connected') return health('not_connected');
   const isUnrelated = peerOf(gateway)?.unrelated;
-  if (isUp(gateway) === null && !isUnrelated) return health('unknown', 'connecting');
+  if (isUp(gateway) === null && !isUnrelated) {
+    // After a restart, this host needs minutes to try every gateway, and its links know sooner.
+    const outage = index
+      .to(site.id)
+      .map(ownFault)
+      .find((one) => one && isOutage(one));
+    return outage ? health('down', 'down', outage.since) : health('unknown', 'connecting');
+  }
   return (
     ofLostGateways(site, gateway, index) ??
     (isUnrelated ? byHub(site, gateway, index) : undefined) ??
@@ -156,6 +163,8 @@ function pathOf({ id }: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_m
     };
   const link = to(id).find(({ from_id }) => from_id === own?.id) ?? ownLink;
   if (!link?.exit_id || id === own?.id) return { path: null, rtt_ms: null };
+  if (link.exit_id === id && own?.is_hub && !hubs.includes(id))
+    return { path: `through ${own.name}`, rtt_ms: link.rtt_ms };
   return link.exit_id === id
     ? { path: 'direct', rtt_ms: link.rtt_ms }
     : { path: `through ${nameOf(link.exit_id)}`, rtt_ms: null };
