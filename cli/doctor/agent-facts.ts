@@ -26,6 +26,9 @@ import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 import { keepingExitsOf } from './way-back.ts';
 
+/** A try of a dead gateway takes seconds, and the agent already has a reason for each. */
+const MAX_LOST_TRIED = 16;
+
 export interface Asked {
   readonly facts: Partial<Facts>;
   /** What could not be asked, and why. */
@@ -94,7 +97,12 @@ export async function askAgent(
   const hasDeadPath = ({ state, paths = [] }: (typeof remote)[number]) =>
     state === 'active' && paths.some((path) => path.state === 'down' && !path.standby);
   // No traffic passes between unrelated peers, so their ports may be closed to each other.
-  const dialed = remote.filter((row) => isDialed(row) && !hasDeadPath(row) && !row.unrelated);
+  const wanted = remote.filter((row) => isDialed(row) && !hasDeadPath(row) && !row.unrelated);
+  const untried = new Set(
+    wanted.filter(({ id, state }) => siteOf.has(id) && state !== 'active').slice(MAX_LOST_TRIED),
+  );
+  if (untried.size > 0) gaps.push(`the ports of ${untried.size} more gateways that do not respond`);
+  const dialed = wanted.filter((row) => !untried.has(row));
   const outcomes = await tryPeers(
     context,
     dialed.map((row) => {

@@ -16,9 +16,10 @@ export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
   const isBeyondHub = ({ code, severity, about }: Traced) =>
     links.has(about?.id ?? '') &&
     ((code === 'service-hub-fault' && severity === 'info') || (isAnyDown && code === 'traffic-failed'));
-  // A branch loses another branch without harm, and the hub says whether that site is down.
-  const isShown = (one: Traced) =>
-    !one.isOfLostSite && !isBeyondHub(one) && !(isLoss(one) && one.severity === 'info');
+  // A branch reaches other branches only through the hub, which says whether they are down.
+  const isHarmless = (one: Traced) =>
+    one.code === 'peer-indirect' || (isLoss(one) && one.severity === 'info');
+  const isShown = (one: Traced) => !one.isOfLostSite && !isBeyondHub(one) && !isHarmless(one);
 
   const shown = report.findings.filter(isShown);
   // The two gateways of a lost site are one problem.

@@ -14,8 +14,9 @@ export async function askWaysBack(
   service: { readonly id: string; readonly name: string },
   exits: readonly { readonly id: string; readonly isFallback: boolean }[],
   gaps: string[],
+  known?: ReadonlyMap<string, string>,
 ): Promise<readonly WayBackFacts[]> {
-  const names = await peerNames(client);
+  const names = known ?? (await peerNames(client));
   const answers = exits.map(async ({ id, isFallback }) => {
     const exit = names.get(id) ?? id;
     const gap = (why: string) => gaps.push(`the return route of service ${service.name} at ${exit}: ${why}`);
@@ -43,9 +44,10 @@ export async function wayBackFacts(
   const keeping = services.filter(({ keepingExits }) => keepingExits?.length);
   for (const gaps of new Set(keeping.slice(MAX_SERVICES).map(({ id }) => gapsOf(id))))
     gaps.push(`return routes: only the first ${MAX_SERVICES} services were checked`);
+  const names = keeping.length > 0 ? await peerNames(client) : undefined;
   const answers = keeping
     .slice(0, MAX_SERVICES)
-    .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gapsOf(one.id)));
+    .map((one) => askWaysBack(client, one, one.keepingExits ?? [], gapsOf(one.id), names));
   return { waysBack: (await Promise.all(answers)).flat() };
 }
 
