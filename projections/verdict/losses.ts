@@ -1,4 +1,5 @@
 /** Finds the member at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
+import { FURTHER_SUBJECTS } from '../../events/about.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { isAgentEnd, problemOf } from '../../events/problems.ts';
 import type { Report } from './incidents.ts';
@@ -44,7 +45,7 @@ export function lostPeers({ root }: Report, roster: RosterIndex): readonly strin
   const { subject, problem } = root;
   const { exits = [] } = roster.planOf(subject, root) ?? {};
   const peers = {
-    peer: subject === null ? [] : [subject],
+    peer: subject === null || subject === FURTHER_SUBJECTS ? [] : [subject],
     exits,
     target: exits.slice(0, 1),
     fallbacks: exits.slice(1),

@@ -2,6 +2,7 @@
  * Records the beginning and the end of each warning, each critical condition and each deviation of traffic. A condition that
  * keeps returning has its end delayed, and its returns join one episode, so the log grows at a bounded rate.
  */
+import { FURTHER_SUBJECTS } from '../../events/about.ts';
 import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
@@ -26,7 +27,6 @@ const MOST_SUBJECTS = 10;
 const FIRST_COUNT_MS = 30_000;
 /** Drift with evidence this young outlasts the agent's stop. Its end would read as a repair, so only its size is recorded. */
 const FRESH_MS = 3_000;
-const OTHERS = 'further subjects';
 
 /** Its times are monotonic. */
 interface Episode {
@@ -151,7 +151,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
       const isKnown = (one: Finding): number => Number(episodes.has(keyOf(one)));
       const named = alike.toSorted((a, b) => isKnown(b) - isKnown(a)).slice(0, MOST_SUBJECTS);
       const text = `${alike.length - MOST_SUBJECTS} more of the kind ${first.code}.`;
-      return [...named, { ...first, subject: OTHERS, about: undefined, text }];
+      return [...named, { ...first, subject: FURTHER_SUBJECTS, about: undefined, text }];
     });
   }
 

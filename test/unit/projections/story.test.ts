@@ -1,6 +1,7 @@
 /** One fault is one incident that names its site, whichever members tell of it. */
 
 import t from 'tap';
+import { FURTHER_SUBJECTS } from '../../../events/about.ts';
 import { PROBLEMS } from '../../../events/problems.ts';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
 import { CAUSES } from '../../../events/time/period.ts';
@@ -498,4 +499,14 @@ t.test('the crash of an entry does not explain an exit that was down before it',
     incidents.map(({ cause }) => cause),
     ['exit_down', 'agent_crashed'],
   );
+});
+
+t.test('the record that stands for further lost peers is no outage', async (t) => {
+  const { incidents } = story({
+    hq: { conditions: [lost(FURTHER_SUBJECTS, 10)] },
+    shop: {},
+    depot: {},
+    dr: {},
+  });
+  t.match(incidents, { length: 1, 0: { summary: 'on hq', sites: ['hq'] } });
 });
