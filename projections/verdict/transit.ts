@@ -1,5 +1,7 @@
 /** Finds the services of hubs that carry the traffic of a service on. Pure. */
+
 import type { PeerId } from '../../events/brand.ts';
+import { groupBy } from '../../events/group-by.ts';
 import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
@@ -131,10 +133,12 @@ export function* transitsOf(
   views: Views,
   { services, traffic, local }: TransitQuestion,
 ): Work<readonly Transit[]> {
-  const all = views.services.list();
+  const byEntry = groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
   const coverage = coverageOf(local.networks);
   const declared = declaredAt(views.peers.list(), local.id);
   const tables = new Map<string, Table>();
+  /** Every branch sends the same regions to its hub. */
+  const known = new Map<string, readonly Taken[]>();
   const found: Transit[] = [];
 
   function* takenAt(hub: PeerId, own: readonly ServiceView[], region: Region): Work<readonly Taken[]> {
@@ -144,7 +148,10 @@ export function* transitsOf(
     }
     const table = tables.get(hub) ?? (yield* tableOf(views, own));
     tables.set(hub, table);
-    return takenOf(table, region);
+    const key = `${hub} ${region.cidr} ${region.source}`;
+    const taken = known.get(key) ?? takenOf(table, region);
+    known.set(key, taken);
+    return taken;
   }
 
   /** Undefined if the hub delivers all of this traffic itself. */
@@ -169,7 +176,7 @@ export function* transitsOf(
   ): Work {
     if (path.length > MOST_HUBS) return;
     for (const hub of namedExits(last).filter((exit) => !path.includes(exit))) {
-      const own = all.filter(({ source_peer_id }) => source_peer_id === hub);
+      const own = byEntry.get(hub) ?? [];
       if (own.every(({ target_peer_id }) => target_peer_id === last.source_peer_id)) continue;
       const regions = yield* regionsOf();
       const onward = new Map<ServiceView, { readonly regions: Region[]; wholes: number }>();

@@ -70,18 +70,27 @@ export function registerSiteMetrics(context: ApiContext): void {
         for (const [labels, value] of samples()) this.set(labels, value);
       },
     });
+  // A scrape collects all gauges in one tick.
+  let states: readonly SiteState[] | undefined;
+  function statesNow(): readonly SiteState[] {
+    queueMicrotask(() => {
+      states = undefined;
+    });
+    states ??= statesOf(context);
+    return states;
+  }
   gauge(
     'arctic_site_state',
     'On a full member, the state of each site. The value is 1, and the label is connected, degraded, down, no_hub, not_connected, no_gateway, or unknown.',
     ['site', 'state'],
-    () => statesOf(context).map(({ name: site, state }) => [{ site, state }, 1]),
+    () => statesNow().map(({ name: site, state }) => [{ site, state }, 1]),
   );
   gauge(
     'arctic_site_gateway_up',
     'On a full member, 1 for each gateway that it can reach, otherwise 0. `active` is true for the holder of a shared address.',
     ['site', 'peer', 'name', 'active'],
     () =>
-      statesOf(context).flatMap(({ name: site, gateways }) =>
+      statesNow().flatMap(({ name: site, gateways }) =>
         gateways.flatMap(({ id: peer, name, is_active, is_up }): Sample[] =>
           is_up === null ? [] : [[{ site, peer, name, active: String(is_active) }, Number(is_up)]],
         ),
@@ -92,7 +101,7 @@ export function registerSiteMetrics(context: ApiContext): void {
     'On a full member, the RTT to each site with which it has a link.',
     ['site'],
     () =>
-      statesOf(context).flatMap(({ name: site, rtt_ms }): Sample[] =>
+      statesNow().flatMap(({ name: site, rtt_ms }): Sample[] =>
         rtt_ms === null ? [] : [[{ site }, rtt_ms / 1_000]],
       ),
   );
