@@ -69,6 +69,8 @@ const SLOW = [
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',
   'simulation/cluster/site-timeline',
+  'simulation/cluster/site-paths',
+  'simulation/cluster/site-views',
   'simulation/cluster/sites',
   'simulation/cluster/timeline',
   'simulation/convergence',

@@ -46,6 +46,8 @@ export interface Plan {
    * fd92:N::/64. A `new` one is not among the site's networks at the start.
    */
   readonly vlans?: Readonly<Record<Site, 'listed' | 'new'>>;
+  /** Among connected sites: the full members that join without a site of their own. */
+  readonly spares?: readonly Site[];
   readonly lines: readonly Line[];
   readonly standby: readonly Line[];
   readonly behindNat: readonly Site[];

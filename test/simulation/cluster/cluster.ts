@@ -122,7 +122,9 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
     await call('hq', 'POST', '/v1/sites', { networks: networksOf(plan, 'hq') });
     await call('hq', 'POST', '/v1/sites/connect', {});
     for (const site of branches) {
-      await setUp(site, (await call('hq', 'POST', '/v1/invitations', {})).token);
+      const isSpare = plan.spares?.includes(site);
+      await setUp(site, (await call('hq', 'POST', '/v1/invitations', isSpare ? { role: 'full' } : {})).token);
+      if (isSpare) continue;
       const { services } = await call(site, 'POST', '/v1/sites/join', { networks: networksOf(plan, site) });
       for (const { id, name } of services) ids[name] = id;
     }
