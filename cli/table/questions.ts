@@ -7,12 +7,12 @@ export const STATUS: Group = {
   commands: [
     {
       name: 'status',
-      summary: 'Show problems, peers, services and recent changes.',
+      summary: 'Show sites, problems and recent changes.',
       description:
-        'Run this command first when something is wrong. It shows each problem with its site and the ' +
-        'affected services. It then lists the peers, the services, and what changed in the last hour. On ' +
-        'a full member, the output covers the whole cluster. On a limited member, it covers only that ' +
-        'member. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
+        'Run this command first when something is wrong. It shows the state of each connected site, and each ' +
+        'problem once. It then lists the other peers and services, and what changed in the last hour. On ' +
+        'a full member, the output covers the whole cluster. A limited member reports only its own ' +
+        'problems. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
         `suggested fixes, run 'arctic doctor'. For the past, run 'arctic history'. ${TIMES}`,
       flags: [
         {
@@ -24,7 +24,7 @@ export const STATUS: Group = {
           name: 'details',
           type: 'boolean',
           summary:
-            "Show everything, even if it exceeds one screen: each host's own report, the full reason for each problem, and all recent changes.",
+            "Show everything, even if it exceeds one screen: every site, peer and service, each host's own report, the full reason for each problem, and all recent changes.",
         },
         RECENT,
         {
@@ -61,7 +61,7 @@ export const WHICH: Group = {
       name: 'which',
       summary: 'Show which route matches an address, and where that traffic goes now.',
       description:
-        'Shows which service and route this host uses for traffic to an address, and who last changed ' +
+        'Shows which site an address belongs to, or else which service and route this host uses for it and who last changed ' +
         'them. The output also shows where that traffic goes now, including any hubs on the way. The ' +
         `command sends no packets to the address. ${TIMES}`,
       args: [{ name: 'ADDRESS', required: true, summary: 'Destination, IPv4 or IPv6.' }],
