@@ -83,6 +83,8 @@ export interface PeerContext {
 export class Peers implements Collection<PeerId, PeerView> {
   readonly #context: () => PeerContext;
   readonly #all = new Map<PeerId, Entry>();
+  /** A peer keeps its row until something about it changes. */
+  readonly #made = new WeakMap<Entry, { readonly inputs: readonly unknown[]; readonly row: PeerView }>();
   #rows: readonly PeerView[] | undefined;
   #byId: ReadonlyMap<PeerId, PeerView> = new Map();
 
@@ -281,19 +283,26 @@ export class Peers implements Collection<PeerId, PeerView> {
     };
     return known
       .sort((a, b) => compareStamps(a.created, b.created))
-      .map(({ entry, created, joined }) =>
-        toRow(entry, created, joined, {
-          setAside: setAside.has(entry),
-          forkedAt: forkOf(entry.id),
-          reach: reachOf(entry.id),
-          site: siteOf(entry),
-        }),
-      );
+      .map(({ entry, created, joined }) => {
+        const site = siteOf(entry);
+        const more = { setAside: setAside.has(entry), forkedAt: forkOf(entry.id), reach: reachOf(entry.id) };
+        const inputs = [entry.version, joined, more.setAside, more.forkedAt, more.reach?.join()].concat(
+          site.site_id,
+          site.is_active_gateway,
+          site.client_networks?.join(),
+        );
+        const last = this.#made.get(entry);
+        if (last?.inputs.every((one, at) => one === inputs[at])) return last.row;
+        const row = toRow(entry, created, joined, { ...more, site });
+        this.#made.set(entry, { inputs, row });
+        return row;
+      });
   }
 }
 
 /** Departures no admission has undone, earliest first. What only completes others goes with them. */
 function standing(entry: Entry): readonly Departure[] {
+  if (entry.departures.size === 0) return [];
   const undone = new Set(entry.readmitted);
   for (let before = -1; before !== undone.size; ) {
     before = undone.size;

@@ -4,10 +4,10 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import { readFailedServices } from '../../events/reasons/older.ts';
 import type { Claim } from '../../events/roles/claims.ts';
 import type { Gap } from '../../events/time/gaps.ts';
-import { exitsOf } from '../desired/relevant.ts';
+import { exitsOf, namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
 import { membershipFacts, type PlaneFacts, rejectingServices, type ServiceFacts } from '../verdict/facts.ts';
-import type { ServiceView } from '../views.ts';
+import type { PeerView, ServiceView } from '../views.ts';
 
 /** The failover's findings about one service. */
 interface Faults {
@@ -49,6 +49,7 @@ export class Carriage {
     { readonly faults: Faults; readonly times: Partial<Record<keyof Faults, number>> }
   >();
   readonly #bypassedTunnels = new Set<string>();
+  readonly #knownRows = new WeakSet<PeerView>();
 
   constructor(local: PeerId, claims: readonly Claim[]) {
     this.#local = local;
@@ -157,6 +158,20 @@ export class Carriage {
   #entering(id: string): ServiceView | undefined {
     const service = this.#views.services.get(id as ServiceId);
     return service?.source_peer_id === this.#local ? service : undefined;
+  }
+
+  /** Those of the services whose facts the last event may have changed. A hub has such an event and a service for each branch. */
+  concernedBy(type: string, entity: string, services: ReadonlySet<string>): Iterable<string> {
+    if (entity.startsWith('svc_')) return services.has(entity) ? [entity] : [];
+    if (!/^(peer|site|tunnel)\./.test(type)) return services;
+    const rows = this.#views.peers.list().filter((row) => !this.#knownRows.has(row));
+    for (const row of rows) this.#knownRows.add(row);
+    const changed = new Set([entity, ...rows.map(({ id }) => id)]);
+    if (changed.has(this.#local)) return services;
+    return [...services].filter((id) => {
+      const service = this.#entering(id);
+      return service === undefined || namedExits(service).some((exit) => changed.has(exit));
+    });
   }
 
   /** Undefined for a service that does not enter here. */

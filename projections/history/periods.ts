@@ -302,7 +302,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || (!('gap' in step) && gapEndedBy(log, step)))
       for (const id of open.keys()) close(id, ms);
-    for (const id of entity.startsWith('svc_') ? [entity].filter((one) => entering.has(one)) : entering) {
+    for (const id of carriage.concernedBy(type, entity, entering)) {
       const facts = carriage.factsOf(id);
       const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
       if (takeUse) use(id, inUse, ms);

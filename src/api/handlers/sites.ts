@@ -1,6 +1,7 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { groupBy } from '../../../events/group-by.ts';
 import { changedIn } from '../../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { Work } from '../../../events/slices.ts';
@@ -38,21 +39,23 @@ import { servicesNow } from '../verdicts.ts';
 export function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
   const { views, identity } = context;
   const { layout } = views.sites();
-  const [links, missing, nowOf] = [linkServices(views), missingLinks(views), servicesNow(context)];
+  const [links, nowOf] = [linkServices(views), servicesNow(context)];
+  const unlinked = new Set(missingLinks(views).flatMap((link) => (link.is_direct ? [] : branchOf(link))));
+  const byBranch = groupBy(links, branchOf);
+  const ownLinks = groupBy(
+    links.filter(({ entry }) => entry === identity.peerId),
+    ({ to }) => to,
+  );
   return ({ id, name, networks, shared_address, gateways: ids, ...added }) => {
     const is_hub = layout?.hub_id === id;
-    const isOwn = (link: (typeof missing)[number]): boolean => branchOf(link) === id;
     const gateways = gatewaysOf(context, { gateways: ids, shared_address });
     function stateOf(): Static<typeof Site>['state'] {
       if (gateways.length === 0) return 'no_gateway';
-      if (layout === undefined || missing.some((link) => !link.is_direct && isOwn(link)))
-        return 'not_connected';
-      const isCut = links.some(
-        ({ entry, to, service }) => entry === identity.peerId && to === id && nowOf(service).paths?.tcp.fault,
-      );
+      if (layout === undefined || unlinked.has(id)) return 'not_connected';
+      const isCut = ownLinks.get(id)?.some(({ service }) => nowOf(service).paths?.tcp.fault);
       return isCut || !gateways.some(({ is_reachable }) => is_reachable) ? 'unreachable' : 'connected';
     }
-    const services = links.filter(isOwn).map(({ service }) => ({ id: service.id, name: service.name }));
+    const services = (byBranch.get(id) ?? []).map(({ service }) => ({ id: service.id, name: service.name }));
     return {
       id,
       name,

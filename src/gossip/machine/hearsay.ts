@@ -170,8 +170,9 @@ export function createHearsay(
       const members: PeerId[] = [];
       let allAnswered = true;
       let [asked, askedFull] = [0, 0];
-      for (const link of links.values()) {
-        if (!knows(link, target.peer)) continue;
+      for (const id of pairing().partnersOf(target.peer)) {
+        const link = links.get(id);
+        if (link === undefined) continue;
         asked += 1;
         if (!isLimited(views, link.peer)) askedFull += 1;
         const answer = link.remote?.hears?.find(([peer]) => peer === target.peer);

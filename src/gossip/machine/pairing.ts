@@ -4,6 +4,7 @@
  */
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
+import { groupBy } from '../../../events/group-by.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../../projections/views.ts';
@@ -15,12 +16,16 @@ export interface Pairing {
   /** It keeps sessions only where `needsSession` says so, and relies on full members for the rest. */
   isSparse(peer: PeerId): boolean;
   needsSession(one: PeerId, other: PeerId): boolean;
+  /** The members with which a peer needs a session. */
+  partnersOf(peer: PeerId): readonly PeerId[];
   shareService(one: PeerId, other: PeerId): boolean;
 }
 
 /** A newcomer's version may arrive after its admission. Taking it for an older one would make every branch dial it. */
 const isCurrent = ({ agent_version }: PeerView): boolean =>
   agent_version === undefined || supports(agent_version, 'sparseSessions');
+
+const idOf = ({ id }: PeerView): PeerId => id;
 
 function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[]): Pairing {
   const members = peers.filter(isPartner);
@@ -31,22 +36,35 @@ function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[])
       hasReporter && one.role !== undefined && isCurrent(one) ? [[one.id, one]] : [],
     ),
   );
-  const exitsOf = new Map<PeerId, Set<PeerId>>();
-  for (const service of services) {
-    const exits = exitsOf.get(service.source_peer_id) ?? new Set();
-    for (const exit of namedExits(service)) exits.add(exit);
-    exitsOf.set(service.source_peer_id, exits);
-  }
-  const shareService: Pairing['shareService'] = (one, other) =>
-    exitsOf.get(one)?.has(other) === true || exitsOf.get(other)?.has(one) === true;
+  const dense = members.map(idOf).filter((id) => !sparse.has(id));
+  const bySite = groupBy(
+    members.filter(({ site_id }) => site_id !== undefined),
+    ({ site_id }) => site_id,
+  );
+  const endsOf = new Map<PeerId, Set<PeerId>>();
+  const addEnd = (peer: PeerId, end: PeerId) => endsOf.set(peer, (endsOf.get(peer) ?? new Set()).add(end));
+  for (const service of services)
+    for (const exit of namedExits(service)) {
+      addEnd(service.source_peer_id, exit);
+      addEnd(exit, service.source_peer_id);
+    }
+  const shareService: Pairing['shareService'] = (one, other) => endsOf.get(one)?.has(other) === true;
+  const needsSession: Pairing['needsSession'] = (one, other) => {
+    const [a, b] = [sparse.get(one), sparse.get(other)];
+    if (a === undefined || b === undefined) return true;
+    return (a.site_id != null && a.site_id === b.site_id) || shareService(one, other);
+  };
   return {
     members,
     shareService,
     isSparse: (peer) => sparse.has(peer),
-    needsSession(one, other) {
-      const [a, b] = [sparse.get(one), sparse.get(other)];
-      if (a === undefined || b === undefined) return true;
-      return (a.site_id != null && a.site_id === b.site_id) || shareService(one, other);
+    needsSession,
+    partnersOf(peer) {
+      const self = sparse.get(peer);
+      const ids = self
+        ? new Set([...dense, ...(endsOf.get(peer) ?? []), ...(bySite.get(self.site_id) ?? []).map(idOf)])
+        : members.map(idOf);
+      return [...ids].filter((id) => id !== peer);
     },
   };
 }

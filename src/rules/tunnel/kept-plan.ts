@@ -2,6 +2,7 @@
 import type { Cidr } from '../../../events/brand.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { familyOf } from '../../../events/net/cidr.ts';
+import { networkIndex } from '../../../events/net/network-index.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
 import type { Work } from '../../../events/slices.ts';
 import type { RouteClass, RouteTable } from '../../../projections/desired/contract.ts';
@@ -32,10 +33,12 @@ export function ownSources(
   networks: readonly Cidr[],
   addresses: readonly Address[],
 ): Partial<Record<IpFamily, string>> {
+  // A hub has a network and a device with addresses for each branch.
+  const { covers } = networkIndex(networks);
   const hosts = addresses
-    // Each tunnel's device has a link-local address.
-    .filter(({ cidr, temporary, duplicate }) => !temporary && !duplicate && !cidr.startsWith('fe80:'))
-    .map(({ cidr, family }) => cidr.replace(/\d+$/, family === 'ipv4' ? '32' : '128'));
+    .filter(({ temporary, duplicate }) => !temporary && !duplicate)
+    .map(({ cidr, family }) => cidr.replace(/\d+$/, family === 'ipv4' ? '32' : '128'))
+    .filter(covers);
   const found = networks.flatMap((network) => {
     const host = hosts.find((one) => isWithin(one, network));
     return host === undefined ? [] : [[familyOf(network), host.slice(0, host.indexOf('/'))] as const];
