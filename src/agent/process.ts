@@ -17,6 +17,8 @@ import { reportToSystemd } from './systemd-notify.ts';
 
 /** Between two starts where the first was refused for what may pass. The unit gives up after five ends in ten seconds. */
 const PAUSE_MS = 10_000;
+/** A handler would return to the faulting instruction, so the process would spin instead of ending. */
+const FAULTS: closeWithGrace.Signals[] = ['SIGSEGV', 'SIGBUS', 'SIGILL', 'SIGFPE'];
 
 /** With the 20 s of a stop, it stays below the unit's TimeoutStopSec. */
 const START_GRACE_MS = 8_000;
@@ -88,13 +90,16 @@ export async function runAgent(
   returnFreedMemory(loadAddon());
   reportToSystemd(loadAddon(), env);
   return new Promise((resolve) => {
-    const handler = closeWithGrace({ delay: 20_000, logger: false }, async ({ signal, err }) => {
-      if (err !== undefined) logger.fatal({ err }, 'unhandled error');
-      await agent.stop(signal ?? err?.message ?? 'asked to stop');
-      process.exitCode = err === undefined ? EXIT.success : EXIT.general;
-      handler.uninstall();
-      resolve(err === undefined ? EXIT.success : EXIT.general);
-    });
+    const handler = closeWithGrace(
+      { delay: 20_000, logger: false, skip: FAULTS },
+      async ({ signal, err }) => {
+        if (err !== undefined) logger.fatal({ err }, 'unhandled error');
+        await agent.stop(signal ?? err?.message ?? 'asked to stop');
+        process.exitCode = err === undefined ? EXIT.success : EXIT.general;
+        handler.uninstall();
+        resolve(err === undefined ? EXIT.success : EXIT.general);
+      },
+    );
     releaseTermination();
   });
 }

@@ -42,3 +42,20 @@ t.test('an agent that is stopped while it starts ends in order', { timeout: 120_
   await eventually('the agent begins to start', async () => title() === 'arctic\n', 60_000);
   await stopsInOrder(t, agent);
 });
+
+t.test(
+  'a segmentation fault ends the agent, so that systemd can restart it',
+  { timeout: 120_000 },
+  async (t) => {
+    const lab = await createLab();
+    t.teardown(() => lab.destroy());
+    const agent = await lab.startAgent('entry');
+    await eventually('the agent handles SIGHUP, as it does once it has started', async () => {
+      const [, caught = '0'] =
+        /^SigCgt:\s+(\w+)/m.exec(readFileSync(`/proc/${agent.process.pid}/status`, 'utf8')) ?? [];
+      return (BigInt(`0x${caught}`) & 1n) === 1n;
+    });
+    agent.kill('SIGSEGV');
+    t.match(await agent.process.ended, { signal: 'SIGSEGV' });
+  },
+);
