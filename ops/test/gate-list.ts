@@ -31,6 +31,7 @@ export const GATE_LIST: readonly string[] = [
     'rules.long',
     'second-paths.long',
     'sites.long',
+    'sparse.long',
     'tunnel-line.long',
     'tunnel-threads.long',
     'uplinks-downgrade.long',
