@@ -11,13 +11,19 @@ import { readVersion } from '../src/version.ts';
 export const networkOfBranch = (number: number): string =>
   `10.${100 + (number >> 7)}.${2 * (number & 127)}.0/24`;
 
-export function closedBranch(number: number, hub: PeerId, ids: Ids, random: Random): readonly AnyNewEvent[] {
+export function closedBranch(
+  number: number,
+  [hub, standby]: readonly [hub: PeerId, standby?: PeerId],
+  ids: Ids,
+  random: Random,
+): readonly AnyNewEvent[] {
   const key = publicKeyOfSeed(random.bytes(32));
   const [peer_id, site_id, name] = [peerIdOf(key), `site_${ids.ulid()}`, `shop${number}`];
   const address = `198.19.${number >> 6}.${4 * (number & 63) + 2}:8080`;
   const event = (type: string, entity: string, data: object) => ({ type, entity, data }) as AnyNewEvent;
   function link(called: string, source_peer_id: PeerId, target_peer_id: PeerId, dest_site_id: string) {
     const [service_id, route] = [`svc_${ids.ulid()}`, `rte_${ids.ulid()}`];
+    const isOfStandby = source_peer_id === standby;
     return [
       event('service.created', service_id, {
         name: called,
@@ -31,6 +37,9 @@ export function closedBranch(number: number, hub: PeerId, ids: Ids, random: Rand
         fully_transparent: false,
         requires_interface: false,
       }),
+      ...(standby && !isOfStandby
+        ? [event('service.fallbacks_set', service_id, { fallback_peer_ids: [standby] })]
+        : []),
       event('service.keep_source_set', service_id, { keep_source: true }),
       event('route.include_local_set', `routes:${service_id}`, {
         include_local: false,
@@ -41,7 +50,7 @@ export function closedBranch(number: number, hub: PeerId, ids: Ids, random: Rand
         service_id,
         dest_site_id,
         number: 1,
-        priority: 0,
+        priority: isOfStandby ? 1 : 0,
         except_cidrs: [],
         dest_cidr: null,
         ports: null,
@@ -67,5 +76,6 @@ export function closedBranch(number: number, hub: PeerId, ids: Ids, random: Rand
     event('peer.client_networks_set', peer_id, { client_networks: [networkOfBranch(number)] }),
     ...link(`${name}-hq`, peer_id, hub, ALL_SITES),
     ...link(`hq-${name}`, hub, peer_id, site_id),
+    ...(standby ? link(`dr-${name}`, standby, peer_id, site_id) : []),
   ];
 }

@@ -24,10 +24,10 @@ function partnerSources(views: Views, local: PeerId, { exits }: DesiredServices[
   const id = views.peers.get(local)?.site_id;
   const site = id && views.sites().get(id);
   if (site === undefined || site.gateways.length < 2) return undefined;
-  const sources = exits
+  const lists = exits
     .filter(({ service_id }) => views.services.get(service_id)?.on_failure === 'reject')
-    .flatMap(({ kept_sources = [] }) => kept_sources);
-  return { partner_sources: [...new Set(sources)] };
+    .map(({ kept_sources = [] }) => kept_sources);
+  return { partner_sources: [...new Set([...new Set(lists)].flat())] };
 }
 
 /** The desired state of a host without its routes, and the numbers to pass as `held` next time. Pure. */

@@ -2,6 +2,7 @@
 import type { Cidr, PeerId } from '../../events/brand.ts';
 import { groupBy } from '../../events/group-by.ts';
 import { type Bits, bitsOf } from '../../events/net/cidr.ts';
+import { sha256 } from '../digest.ts';
 import type { Views } from '../views.ts';
 import { exitsOf, isCarried } from './relevant.ts';
 
@@ -91,6 +92,15 @@ export function keptSourcesAt(views: Sites, exit: PeerId, feedersOf = feedersIn(
     );
   }
   return { sources, conflicts };
+}
+
+const digests = new WeakMap<readonly string[], string>();
+
+/** Stands for a list of sources in digests and comparisons. Hundreds of a hub's services have the same long list. */
+export function sourcesDigest(sources: readonly string[]): string {
+  const digest = digests.get(sources) ?? sha256(sources.join());
+  digests.set(sources, digest);
+  return digest;
 }
 
 export function conflictText({ peers }: Pick<Sites, 'peers'>, { owner, cidr, rival }: Conflict): string {

@@ -16,6 +16,7 @@ import type {
 import { declaredAt } from '../../projections/desired/declared-networks.ts';
 import { DESIRED_NAMES } from '../../projections/desired/derive.ts';
 import { firewallDigester, summaryOf } from '../../projections/desired/firewall-digest.ts';
+import { sourcesDigest } from '../../projections/desired/kept-sources.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
@@ -50,13 +51,12 @@ const NONE: readonly InnerNetwork[] = [];
 
 const jsonDigest = (part: unknown): string => sha256(JSON.stringify(part));
 
-/** All entries with `keep_source` have the same list, so it counts once. */
 const tproxyDigest = ({ entries, exits }: DesiredServices['tproxy']): string =>
-  jsonDigest([
-    entries.map((one) => ({ ...one, kept_sources: one.kept_sources && true })),
-    entries.find(({ kept_sources }) => kept_sources)?.kept_sources,
-    exits,
-  ]);
+  jsonDigest(
+    [entries, exits].map((side) =>
+      side.map((one) => ({ ...one, kept_sources: one.kept_sources && sourcesDigest(one.kept_sources) })),
+    ),
+  );
 
 /** Gives the routes as of its last step. Callers that overlap advance the same work. */
 function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRoutes): () => Work<Routes> {

@@ -2,6 +2,7 @@
  * A hub is an exit that has services of its own. Traffic that leaves one service here and matches a route of another is carried on.
  * This file decides for TCP and for `which`; src/rules/tunnel/transit.ts has the same rules for the tunnel. Pure.
  */
+
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { isHexIn } from '../../events/net/cidr.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
@@ -9,6 +10,7 @@ import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts
 import { classKey } from '../../projections/desired/firewall.ts';
 import { hubAction } from '../../projections/desired/hub-action.ts';
 import { keptByClass } from '../../projections/desired/hub-networks.ts';
+import { sourcesDigest } from '../../projections/desired/kept-sources.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
 import type { CoveringRoute } from './contract.ts';
@@ -59,6 +61,6 @@ export function hubOf(
   const sources =
     keeping.size === 0
       ? ''
-      : ` ${sha256(JSON.stringify([[...keeping], exits.map((one) => one.kept_sources)]))}`;
+      : ` ${sha256(JSON.stringify([[...keeping], exits.map((one) => one.kept_sources && sourcesDigest(one.kept_sources))]))}`;
   return { digest: digest + sources, routes: firewall.classes, onward };
 }

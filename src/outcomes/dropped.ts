@@ -40,7 +40,9 @@ function ownerOf(
   const sourcePort = key.readUInt16BE(key.length - 4);
   // All branches have routes to the same networks, so the client's address tells their services apart.
   const tablesOf = (client: string) => {
-    const own = tproxy.exits.filter(({ kept_sources }) => isHexIn(kept_sources, client));
+    const lists = [...new Set(tproxy.exits.map(({ kept_sources }) => kept_sources))];
+    const showing = new Set(lists.filter((sources) => isHexIn(sources, client)));
+    const own = tproxy.exits.filter(({ kept_sources }) => showing.has(kept_sources));
     return [
       ['entry', firewall.classes] as const,
       ...[...own, ...tproxy.exits].map(

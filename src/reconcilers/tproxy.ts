@@ -5,6 +5,7 @@ import type {
   DesiredTproxy,
   DesiredTproxyService,
 } from '../../projections/desired/contract.ts';
+import { sourcesDigest } from '../../projections/desired/kept-sources.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sizeOf } from '../../projections/desired/route-table.ts';
 import type { EnginePath } from '../engines/contract.ts';
@@ -200,6 +201,11 @@ const named = (side: 'entry' | 'exit') => (one: TproxyService) => ({
   service_id: one.serviceId as ServiceId,
 });
 
+const describeSources = (sources: readonly string[]): string =>
+  sources.length > 8
+    ? `${sources.length} kept sources (${sourcesDigest(sources).slice(0, 16)})`
+    : ['kept sources', ...sources].join(' ');
+
 /** Names every setting, so equal texts mean equal services. */
 const describeService = (one: TproxyService): string =>
   [
@@ -209,7 +215,7 @@ const describeService = (one: TproxyService): string =>
     one.fullyTransparent ? 'transparent' : '',
     one.spills ? 'overflow to the tunnel' : '',
     one.filtered ? 'forward rules' : '',
-    one.keptSources ? ['kept sources', ...one.keptSources].join(' ') : '',
+    one.keptSources ? describeSources(one.keptSources) : '',
     ...(one.masquerades ?? []).map(({ cidr, address }) => `${cidr} as ${address}`),
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',
     describeTreatment(one),

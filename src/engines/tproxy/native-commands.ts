@@ -49,13 +49,25 @@ function relayNetwork(cidr: string) {
   return { address: addressBytes(address), length: Number(length) };
 }
 
+const ANY_SOURCE = ['0.0.0.0/0', '::/0'];
+const packedSources = new WeakMap<readonly string[], Buffer>();
+
+/** A standby hub has a service to each branch with the networks of all sites. One list gives one Buffer, which the relay reads once. */
+function packSources(networks: readonly string[]): Buffer {
+  const record = ({ address, length }: ReturnType<typeof relayNetwork>) =>
+    Buffer.concat([Buffer.of(address.length, length), address], 18);
+  const bytes = packedSources.get(networks) ?? Buffer.concat(networks.map(relayNetwork).map(record));
+  packedSources.set(networks, bytes);
+  return bytes;
+}
+
 /** `chosen` is what `auto` means now. */
 export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avoidsUdp = false) {
   const { serviceId, peerId, mark, fullyTransparent, standbyPeerIds = [], transport } = service;
   const probed = transport === 'auto';
   const kcp = (probed ? chosen : transport) === 'kcp';
   const limitBitsPerSecond = Math.round(service.limitBitsPerSecond);
-  const sources = (service.keptSources ?? ['0.0.0.0/0', '::/0']).map(relayNetwork);
+  const sources = packSources(service.keptSources ?? ANY_SOURCE);
   const masquerades = (service.masquerades ?? []).map(({ cidr, address }) => ({
     clients: relayNetwork(cidr),
     address: addressBytes(address),

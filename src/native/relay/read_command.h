@@ -27,6 +27,7 @@ class Fields {
 
  private:
   using SharedBytes = std::shared_ptr<const std::vector<uint8_t>>;
+  using SharedNetworks = std::shared_ptr<const std::vector<Network>>;
 
   bool Convert(napi_value from, bool& to) { return napi_get_value_bool(env_, from, &to) == napi_ok; }
   bool Convert(napi_value from, std::string& to) { return ReadText(env_, from, &to); }
@@ -38,6 +39,26 @@ class Fields {
     if (bytes.length == 0) return true;
     SharedBytes& copy = root_->copies_[{bytes.data, bytes.length}];
     if (!copy) copy = std::make_shared<std::vector<uint8_t>>(bytes.data, bytes.data + bytes.length);
+    to = copy;
+    return true;
+  }
+  // A Buffer with 18 bytes for each network: the address's width, the prefix length, and the address. It is read once, too.
+  bool Convert(napi_value from, SharedNetworks& to) {
+    constexpr size_t kRecord = 18;
+    Bytes bytes;
+    if (!Convert(from, bytes) || bytes.length % kRecord != 0) return false;
+    SharedNetworks& copy = root_->networks_[{bytes.data, bytes.length}];
+    if (!copy) {
+      auto networks = std::make_shared<std::vector<Network>>();
+      for (size_t at = 0; at < bytes.length; at += kRecord) {
+        Network& one = networks->emplace_back();
+        one.address.width = bytes.data[at];
+        one.length = bytes.data[at + 1];
+        if ((one.address.width != 4 && one.address.width != 16) || one.length > one.address.width * 8) return false;
+        std::copy_n(bytes.data + at + 2, one.address.width, one.address.bytes);
+      }
+      copy = std::move(networks);
+    }
     to = copy;
     return true;
   }
@@ -77,6 +98,7 @@ class Fields {
   const napi_value object_;
   Fields* const root_;
   std::map<std::pair<const uint8_t*, size_t>, SharedBytes> copies_;
+  std::map<std::pair<const uint8_t*, size_t>, SharedNetworks> networks_;
   bool ok_ = true;
 };
 

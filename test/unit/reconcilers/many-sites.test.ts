@@ -18,7 +18,8 @@ import { makeHost, policiesOf } from './following-host.ts';
 
 const HUB = peer(1);
 
-async function hubWith(count: number) {
+/** The host under test is the first of `hubs`, or their standby. */
+async function hubWith(count: number, hubs: readonly [PeerId, PeerId?] = [HUB]) {
   const host = await makeHost();
   const history = new History();
   const random = seededRandom(1);
@@ -33,7 +34,8 @@ async function hubWith(count: number) {
   }
   history.member(1);
   history.license(HUB, 1_000);
-  const branches = Array.from({ length: count }, (_, at) => closedBranch(at, HUB, ids, random));
+  if (hubs.length > 1) history.member(2);
+  const branches = Array.from({ length: count }, (_, at) => closedBranch(at, hubs, ids, random));
   await follow(...branches.flat());
   return { ...host, history, follow, gateways: branches.map(([admitted]) => admitted?.entity as PeerId) };
 }
@@ -53,6 +55,7 @@ async function countsOf({ kernel, engines, views, gateways, follow }: Hub) {
   const classes = changedRules([], engines.relay.exits).flatMap(({ rules }) => rules);
   const change = setNetworks(gateways[0], networkOfBranch(0), '10.99.0.0/24');
   const { before, after } = atOnce(dryRunOf(views, [change]));
+  const differences = (await follow(change)).flat();
   return {
     linear: {
       elements: sum(tables.flatMap(({ table }) => table?.sets.map(({ elements }) => elements.length) ?? [])),
@@ -60,28 +63,35 @@ async function countsOf({ kernel, engines, views, gateways, follow }: Hub) {
         [...new Set(classes.flatMap(({ keys, list }) => [keys, list]))].map(({ length }) => length),
       ),
       relaySources: sum(
-        [...engines.relay.entries, ...engines.relay.exits].map((one) => relayService(one).sources.length),
+        [
+          ...new Set(
+            [...engines.relay.entries, ...engines.relay.exits].map((one) => relayService(one).sources),
+          ),
+        ].map(({ length }) => length),
       ),
+      reportedBytes: JSON.stringify(differences).length,
       policyBytes: policiesOf(engines.tunnel).length,
       previewRoutes: sum(after.map(({ routes }) => routes.length)),
       previewSteps: [...effectOf(before, after, new Map())].length,
     },
     constant: {
       rules: sum(tables.flatMap(({ table }) => table?.chains.map(({ rules }) => rules.length) ?? [])),
-      changedElements: (await follow(change)).flat().filter(({ item }) => !/^(exit|tunnel to) /.test(item))
-        .length,
+      changedElements: differences.filter(({ item }) => !/^(exit|tunnel to) /.test(item)).length,
     },
   };
 }
 
-t.test('four times the sites cost four times the state, and no further rule', async (t) => {
-  const [few, many] = [await countsOf(await hubWith(20)), await countsOf(await hubWith(80))];
-  for (const [name, count] of Object.entries(many.linear)) {
-    const base = few.linear[name as keyof typeof few.linear];
-    t.ok(base > 0 && count <= 4.2 * base, `${name}: ${base}, then ${count}`);
-  }
-  t.strictSame(many.constant, few.constant);
-});
+const ROLES = { hub: [HUB], 'hub with a standby': [HUB, peer(2)], standby: [peer(2), HUB] } as const;
+
+for (const [role, hubs] of Object.entries(ROLES))
+  t.test(`four times the sites cost a ${role} four times the state, and no further rule`, async (t) => {
+    const [few, many] = [await countsOf(await hubWith(20, hubs)), await countsOf(await hubWith(80, hubs))];
+    for (const [name, count] of Object.entries(many.linear)) {
+      const base = few.linear[name as keyof typeof few.linear];
+      t.ok(base > 0 && count <= 4.2 * base, `${name}: ${base}, then ${count}`);
+    }
+    t.strictSame(many.constant, few.constant);
+  });
 
 t.test("a route to all sites leaves out its entry's networks, and yields to a higher priority", async (t) => {
   const hub = await hubWith(3);

@@ -54,8 +54,8 @@ struct Service {
   uint64_t bits_per_second = 0;
   // Entry only: further exits of the service, to which links are kept warm.
   std::vector<std::string> standby;
-  // Exit only: a transparent dial takes only an address of these.
-  std::vector<Network> sources;
+  // Exit only: a transparent dial takes only an address of these. The services of one hub share the list.
+  std::shared_ptr<const std::vector<Network>> sources;
   // Entry only.
   std::vector<Masquerade> masquerades;
 
@@ -71,8 +71,8 @@ struct Service {
     if (open.source.width != open.destination.width) return false;
     if (!transparent) return true;
     // Nobody's client has such an address; a server of the exit itself would take it for the exit.
-    return SpecialPrefix(open.source) < 0 &&
-           std::any_of(sources.begin(), sources.end(), [&open](const Network& one) { return one.Has(open.source); });
+    return SpecialPrefix(open.source) < 0 && sources &&
+           std::any_of(sources->begin(), sources->end(), [&open](const Network& one) { return one.Has(open.source); });
   }
 };
 
