@@ -219,6 +219,43 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         },
       ),
   },
+  sites: {
+    command: 'sites.ts --part=growth --idle=60',
+    write: (read) => {
+      const figures = {
+        "A branch's idle traffic, MB a day": 'line, MB a day',
+        "The hub's idle CPU, % of a core": 'idle CPU, %',
+        "The hub's memory, MB": 'memory, MB',
+        'nftables set elements': 'elements',
+        'CPU for a start, s': 'start, s',
+        'CPU for a new network, s': 'network, s',
+        'CPU for a join, s': 'join, s',
+      };
+      const sizes = ['2', '12', '50', '500'];
+      return markdown(
+        ['Branches', ...sizes],
+        pairs(figures).map(([label, figure], at) => [
+          label,
+          ...sizes.map((size) => (at < 3 || Number(size) > 12 ? cell(read, 'growth', size, figure) : '')),
+        ]),
+      );
+    },
+  },
+  'second-paths': {
+    command: 'sites.ts --part=paths',
+    write: (read) =>
+      beside(
+        read,
+        { arctic: 'Between two branches' },
+        {
+          'A small request without Arctic, ms': ['a request, routed', 'ms'],
+          'The same through the hub, ms': ['a request, through the hub', 'ms'],
+          'The same over a direct link, ms': ['a request, linked', 'ms'],
+          'Pause of a call when the hub fails, s': ['the hub dies', 's'],
+          'Pause of a call when the direct link fails, s': ['the link dies', 's'],
+        },
+      ),
+  },
   growth: {
     command: `growth.ts --scales=10,100 --rows=${Object.keys(OPERATIONS)}`,
     write: (read) =>
