@@ -41,17 +41,19 @@ export function closedInputs(
   peers: readonly { readonly from: string; readonly arrival: Link }[],
 ): KernelFacts['closedInputs'] {
   const closed = createList();
-  for (const { from, arrival } of peers)
+  for (const { from, arrival } of peers) {
+    const source = endOf(addressBits(from));
+    const [first, ...others] = ownAddresses(host, source.address);
     for (const port of ports) {
-      const source = endOf(addressBits(from));
       const kind = port.protocol === 'tcp' ? 'syn' : 'udp';
-      const walks = ownAddresses(host, source.address).map(({ bits }) =>
-        walk(host, INWARD, newPacket({ kind, source, destination: endOf(bits, port.port), arrival })),
-      );
-      const refusal = walks[0]?.refusals.at(-1);
-      if (refusal && walks.every(({ packet }) => packet === undefined))
+      const walkTo = ({ bits }: { readonly bits: string }) =>
+        walk(host, INWARD, newPacket({ kind, source, destination: endOf(bits, port.port), arrival }));
+      const { packet, refusals } = first ? walkTo(first) : {};
+      const refusal = refusals?.at(-1);
+      if (refusal && packet === undefined && others.every((one) => walkTo(one).packet === undefined))
         closed.add(refusal, port, admitPeers(host, refusal, arrival, ports));
     }
+  }
   return closed.all();
 }
 
