@@ -197,7 +197,8 @@ export const which: Run = async (context, input) => {
   const answer = { ...own, ...(period && { period }), ...(verdict && { verdict }) };
   const chain = await followChain(client, { ...query, at: undefined }, answer);
   const isBySite = isLive && at === undefined && context.output.format === 'table' && !input.flag('details');
-  const sites = isBySite ? await connectedSites(client) : undefined;
+  // The services between sites keep the clients' addresses, unless an operator has changed that.
+  const sites = isBySite && own.service?.keep_source ? await connectedSites(client) : undefined;
   await context.output.either(
     { ...answer, chain },
     () =>
