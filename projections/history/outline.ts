@@ -220,7 +220,8 @@ function* changesOf(
   /** The sentence of a request, and the number of the events that it leaves out. */
   function headline({ told, events, count }: Request, ofSite: SiteChange | undefined) {
     const rest = (ofSite ? events.filter((one) => !ofSite.covers(one)) : told).toReversed();
-    const left = ofSite ? count - (events.length - rest.length) : count;
+    // The middle of a bulk change was only counted. If the text covers both ends, it stands for the middle too.
+    const left = ofSite ? rest.length && count - (events.length - rest.length) : count;
     const named = rest.filter(
       (one, index) => index === 0 || (left <= MAX_TOLD && NAMES_TRAFFIC.test(one.type)),
     );
