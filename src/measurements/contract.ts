@@ -126,7 +126,7 @@ export interface Measurements {
   usage(query: UsageQuery): Work<UsageAnswer>;
   speed(query: SpeedQuery): Work<SpeedAnswer>;
   /** Of a service or peer. */
-  series(id: string, period: Period): Work<SeriesAnswer>;
+  series(id: string | undefined, period: Period): Work<SeriesAnswer>;
   /** Bits a second in both directions, by service or peer. Null if that time was not measured. */
   ratesAt(time: number): Work<(id: string) => number | null>;
   /** The use of each route of a service that enters here. A route counts from `since`, when this host got its present form. */

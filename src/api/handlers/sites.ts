@@ -2,10 +2,8 @@ import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { groupBy } from '../../../events/group-by.ts';
-import { changedIn } from '../../../events/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
 import type { Work } from '../../../events/slices.ts';
-import { branchOf, linkServices, missingLinks } from '../../../projections/sites/links.ts';
+import { linkServices } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
@@ -20,6 +18,7 @@ import { setLink } from '../../commands/sites/second-paths.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
+import { configuredSites, shownLayout } from '../configured-sites.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { hubRoutesFor } from '../hub-routes.ts';
 import { gatewaysOf } from '../resources.ts';
@@ -38,36 +37,17 @@ import { servicesNow } from '../verdicts.ts';
 
 export function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
   const { views, identity } = context;
-  const { layout } = views.sites();
-  const [links, nowOf] = [linkServices(views), servicesNow(context)];
-  const unlinked = new Set(missingLinks(views).flatMap((link) => (link.is_direct ? [] : branchOf(link))));
-  const byBranch = groupBy(links, branchOf);
+  const [configured, nowOf] = [configuredSites(views), servicesNow(context)];
   const ownLinks = groupBy(
-    links.filter(({ entry }) => entry === identity.peerId),
+    linkServices(views).filter(({ entry }) => entry === identity.peerId),
     ({ to }) => to,
   );
-  return ({ id, name, networks, shared_address, gateways: ids, ...added }) => {
-    const is_hub = layout?.hub_id === id;
-    const gateways = gatewaysOf(context, { gateways: ids, shared_address });
-    function stateOf(): Static<typeof Site>['state'] {
-      if (gateways.length === 0) return 'no_gateway';
-      if (layout === undefined || unlinked.has(id)) return 'not_connected';
-      const isCut = ownLinks.get(id)?.some(({ service }) => nowOf(service).paths?.tcp.fault);
-      return isCut || !gateways.some(({ is_reachable }) => is_reachable) ? 'unreachable' : 'connected';
-    }
-    const services = (byBranch.get(id) ?? []).map(({ service }) => ({ id: service.id, name: service.name }));
-    return {
-      id,
-      name,
-      is_hub,
-      networks: [...networks],
-      gateway_ids: [...ids],
-      gateways,
-      shared_address,
-      ...changedIn(ADDED_SITE_SETTINGS, added),
-      state: stateOf(),
-      services,
-    };
+  return (view) => {
+    const [site, gateways] = [configured(view), gatewaysOf(context, view)];
+    const isCut = () =>
+      !gateways.some(({ is_reachable }) => is_reachable) ||
+      ownLinks.get(view.id)?.some(({ service }) => nowOf(service).paths?.tcp.fault);
+    return { ...site, gateways, state: site.state === 'connected' && isCut() ? 'unreachable' : site.state };
   };
 }
 
@@ -76,16 +56,10 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   const shown = (id: string) => sitePresenter(context)(requireSite(views, id));
 
   function listed() {
-    const { layout, all, blocked, nameOf } = views.sites();
+    const { all, blocked, nameOf } = views.sites();
     const counts = new Map(context.guardFacts().blocked?.map(({ cidr, packets }) => [cidr, packets]));
     return {
-      layout: layout
-        ? {
-            ...layout,
-            hub: nameOf(layout.hub_id),
-            ...(layout.standby_hub_id && { standby_hub: nameOf(layout.standby_hub_id) }),
-          }
-        : null,
+      layout: shownLayout(views),
       sites: all.map(sitePresenter(context)),
       blocked_networks: blocked.map((one) => ({
         ...one,

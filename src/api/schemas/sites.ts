@@ -59,26 +59,33 @@ export const Site = Type.Object(
   },
   strict,
 );
+/** Without the contact with its gateways. */
+export const ConfiguredSite = Type.Object(
+  {
+    ...Site.properties,
+    gateways: Type.Array(Type.Omit(Site.properties.gateways.items, ['is_reachable'], strict)),
+    state: Type.Enum(['connected', 'not_connected', 'no_gateway']),
+  },
+  strict,
+);
+export const SiteLayout = Type.Object(
+  {
+    hub_id: SiteIdField,
+    hub: NameField,
+    branches_reach: BranchReachField,
+    standby_hub_id: Type.Optional(SiteIdField),
+    standby_hub: Type.Optional(NameField),
+    links: Type.Optional(
+      Type.Array(SitePairField, { description: 'The pairs of branches that have a direct link.' }),
+    ),
+  },
+  strict,
+);
 export const Sites = Type.Object(
   {
-    layout: Nullable(
-      Type.Object(
-        {
-          hub_id: SiteIdField,
-          hub: NameField,
-          branches_reach: BranchReachField,
-          standby_hub_id: Type.Optional(SiteIdField),
-          standby_hub: Type.Optional(NameField),
-          links: Type.Optional(
-            Type.Array(SitePairField, { description: 'The pairs of branches that have a direct link.' }),
-          ),
-        },
-        strict,
-      ),
-      {
-        description: 'Null unless the sites are connected.',
-      },
-    ),
+    layout: Nullable(SiteLayout, {
+      description: 'Null unless the sites are connected.',
+    }),
     sites: Type.Array(Site),
     blocked_networks: Type.Optional(
       Type.Array(

@@ -1,10 +1,12 @@
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { AccessRule } from './access.ts';
 import { Effect } from './effect.ts';
 import { LateChanges } from './events.ts';
 import { listOf, Nullable, Reason, strict, Time } from './fields.ts';
 import { UplinkHealth } from './paths.ts';
 import { ChoiceFields, Route } from './routes.ts';
+import { ConfiguredSite, SiteLayout } from './sites.ts';
 import { Verdict } from './verdict.ts';
 
 const Count = Type.Integer({ minimum: 0 });
@@ -60,6 +62,17 @@ export const TimelineEvents = listOf('events', TimelineEvent);
 const Reached = Type.Object({ position: Count, time: Time }, strict);
 const { id, priority, source_cidr, dest_cidr } = Route.properties;
 
+const SiteMap = Type.Object(
+  {
+    layout: SiteLayout,
+    sites: Type.Array(ConfiguredSite),
+    access_rules: Type.Optional(
+      Type.Array(AccessRule, { description: 'Those that concern the site in the query.' }),
+    ),
+  },
+  { ...strict, description: 'Set while the sites are connected, with the scope `peers.read`. Since 1.11.' },
+);
+
 export const TimelineState = Type.Object(
   {
     ...Reached.properties,
@@ -81,6 +94,7 @@ export const TimelineState = Type.Object(
       ),
       { description: 'The members, and the entries and exits of services.' },
     ),
+    site_map: Type.Optional(SiteMap),
     services: Type.Array(
       Type.Object(
         {
@@ -164,6 +178,9 @@ export const TimelineObservations = Type.Object(
             Type.Array(UplinkHealth, {
               description: 'Set for a peer that has uplinks. Past values come from the recorded conditions.',
             }),
+          ),
+          round_trip_ms: Type.Optional(
+            Type.Number({ description: 'Of a service, for the present. Since 1.11.' }),
           ),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
         },

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { type Static, type TProperties, Type } from 'typebox';
 import type { Position, ServiceId } from '../../../events/brand.ts';
-import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
 import { inSlices } from '../../../events/slices.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Span } from '../../../events/time/moment.ts';
@@ -132,7 +132,7 @@ export function timelineEndpoints(app: App, context: ApiContext): void {
   );
   app.get(
     '/v1/timeline/state',
-    query({ at: When, service: Type.Optional(ServiceIdField), route }),
+    query({ at: When, service: Type.Optional(ServiceIdField), route, site: Type.Optional(SiteIdField) }),
     async (request) => {
       if (request.query.at !== undefined) await log.indexed();
       const reached = reach(request.query.at, 'at');

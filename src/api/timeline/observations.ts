@@ -41,7 +41,10 @@ export function observationsNow(context: ApiContext, reader: Reader): readonly O
     const { verdict } = nowOf(service);
     const isKnown =
       service.source_peer_id === identity.peerId || verdict.faults.some(({ counted }) => counted);
-    return isKnown ? serviceRow(service.id, verdict, reader) : [];
+    const round_trip_ms = context.traffic.carriage(service.id)?.roundTripMs ?? null;
+    return isKnown
+      ? { ...serviceRow(service.id, verdict, reader), ...(round_trip_ms !== null && { round_trip_ms }) }
+      : [];
   });
   return [...sitesNow(context), ...services];
 }

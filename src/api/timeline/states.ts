@@ -24,6 +24,7 @@ import { isMember } from '../../commands/peers.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineDifference, TimelineState } from '../schemas/timeline.ts';
 import type { Reader } from './reader.ts';
+import { siteMapOf } from './site-map.ts';
 
 const FIRST_ROUTES = 4;
 const MOST_ROWS = 200;
@@ -87,7 +88,7 @@ export function networkOf(
   context: ApiContext,
   reader: Reader,
   then: Views,
-  focus: { readonly service?: string; readonly route?: string },
+  focus: { readonly service?: string; readonly route?: string; readonly site?: string },
 ): Omit<Static<typeof TimelineState>, keyof Reached> {
   const places = placesOf(context);
   const seesPeers = reader.maySee('peers');
@@ -109,6 +110,7 @@ export function networkOf(
   return {
     places: seesPeers || reader.maySee('services') ? places.length : 0,
     sites,
+    ...(seesPeers && siteMapOf(then, focus.site)),
     services: services.map((service) => {
       const { id, name, source_peer_id, target_peer_id, on_failure } = service;
       const routes = matchesOf(then, id);

@@ -56,7 +56,17 @@ const ClientsQuery = Type.Object(
   { limit: limit('The maximum number of clients. The default is 100.') },
   strict,
 );
-const SamplesQuery = Type.Object({ id: Type.Union([ServiceIdField, PeerIdField]), ...Range }, strict);
+const SamplesQuery = Type.Object(
+  {
+    id: Type.Optional(
+      Type.Union([ServiceIdField, PeerIdField], {
+        description: 'Since 1.11 it may be left out, for all traffic of this host.',
+      }),
+    ),
+    ...Range,
+  },
+  strict,
+);
 
 const invalid = (parameter: string, message: string): ArcticError =>
   new ArcticError('INVALID_REQUEST', `${parameter} ${message}.`, [

@@ -47,8 +47,8 @@ const SERIES = {
   loss: ({ path }: Point) => Math.min(100, (100 * at(path, PATH.resentBytes)) / at(path, PATH.linkBytes)),
 };
 
-/** The answer begins with the first measurement, and ends with the last. */
-export function* seriesOf(sources: Sources, id: string, asked: Period): Work<SeriesAnswer> {
+/** The answer begins with the first measurement, and ends with the last. Without `id` it has all services. */
+export function* seriesOf(sources: Sources, id: string | undefined, asked: Period): Work<SeriesAnswer> {
   const { store, recent, present } = sources;
   const first = recent.since() ?? present;
   const since = Math.max(asked.since, Math.min(first, store.oldest()));
@@ -60,7 +60,8 @@ export function* seriesOf(sources: Sources, id: string, asked: Period): Work<Ser
   const length = since < until ? (period.until - period.since) / step : 0;
 
   const points = new Map<number, Point>();
-  const wanted = ({ serviceId, peerId }: Subject) => serviceId === id || serviceId === '' || peerId === id;
+  const wanted = ({ serviceId, peerId }: Subject) =>
+    id === undefined || serviceId === id || serviceId === '' || peerId === id;
   function visit({ start, end, ms, cells }: Dated): void {
     const peers = new Set([id]);
     const sum: Point = { ms, payload: [], path: [] };

@@ -88,5 +88,9 @@ t.test('periods and zones are checked', async (t) => {
   t.equal((await get('/v1/usage?since=1970-01-01&until=9999-12-31&by=day')).body.total.received_bytes, 1e7);
   t.equal((await get('/v1/usage?since=1')).body.total.received_bytes, 1e7, 'a position');
   t.same((await get(`/v1/traffic/samples?id=${serviceId}&since=1h&until=2h`)).body.times, []);
-  t.ok((await get(`/v1/traffic/samples?id=${serviceId}`)).body.received.some((rate: number) => rate > 0));
+  for (const query of [`id=${serviceId}`, ''])
+    t.ok(
+      (await get(`/v1/traffic/samples?${query}`)).body.received.some((rate: number) => rate > 0),
+      query || 'of the whole host',
+    );
 });
