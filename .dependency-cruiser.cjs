@@ -41,7 +41,14 @@ const ROOMS = {
   'src/installation.ts': [],
   'src/version.ts': ['src/installation.ts'],
   // Runs in the browser, as a second client of the API.
-  'src/console': ['events', 'projections/verdict', 'cli/answers.ts', 'cli/output/shell-word.ts'],
+  'src/console': [
+    'events',
+    'projections/verdict',
+    'projections/history/availability.ts',
+    'projections/history/service-times.ts',
+    'cli/answers.ts',
+    'cli/output/shell-word.ts',
+  ],
   'src/agent': ['events', 'projections', 'src'],
   cli: [
     'events',

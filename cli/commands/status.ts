@@ -9,6 +9,7 @@ import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts'
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { indexRoster, type Roster, rosterOf, type SiteList } from '../../projections/verdict/roster.ts';
 import { siteStates } from '../../projections/verdict/site-states.ts';
+import { withJoinedOutages } from '../../projections/verdict/site-text.ts';
 import type { Incident, Story } from '../../projections/verdict/story.ts';
 import { fateOf, listText } from '../../projections/verdict/story-text.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
@@ -37,7 +38,7 @@ import { sizeText } from '../text/figures.ts';
 import { CONSEQUENCE_INDENT, type ListEntry, storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
 import { verdictLine, withoutReasons } from '../text/service-status.ts';
-import { siteTable, withJoinedOutages } from '../text/sites.ts';
+import { siteTable } from '../text/sites.ts';
 import { entry } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
 

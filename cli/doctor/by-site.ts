@@ -1,6 +1,7 @@
 /** The report of `doctor` with the sites as its subject: a lost gateway is a problem of its site, and its consequences are left out. */
 import { groupBy } from '../../events/group-by.ts';
-import { connectedText, illLines } from '../text/sites.ts';
+import { connectedText } from '../../projections/verdict/site-text.ts';
+import { illLines } from '../text/sites.ts';
 import { type AreaReport, type Report, stateOf, type Traced } from './report.ts';
 
 const MAX_NAMES = 6;

@@ -1,31 +1,14 @@
 /** The sites in `status` and `doctor`. */
 import { groupBy } from '../../events/group-by.ts';
-import { worst } from '../../projections/verdict/incidents.ts';
-import { SITE_STATES, type SiteState } from '../../projections/verdict/site-states.ts';
-import type { ClusterIncident, Story } from '../../projections/verdict/story.ts';
-import { listText, namedServices } from '../../projections/verdict/story-text.ts';
+import type { SiteState } from '../../projections/verdict/site-states.ts';
+import { connectedText, countsText, illFirst } from '../../projections/verdict/site-text.ts';
+import { listText } from '../../projections/verdict/story-text.ts';
 import type { Column, Output } from '../output/output.ts';
 import { millisecondsText, rateText } from './figures.ts';
 import { entry } from './story.ts';
 
 const ROLES = { hub: ' (hub)', standby_hub: ' (standby)', branch: '' } as const;
-/** More lost sites than this are one line among the problems. */
-const MAX_OUTAGES = 3;
 const MAX_ROWS = 8;
-
-const isConnected = ({ state }: SiteState): boolean => state === 'connected' || state === 'degraded';
-
-/** `38 of 40 sites are connected.` */
-export function connectedText(sites: readonly SiteState[]): string {
-  const count = sites.filter(isConnected).length;
-  if (count === sites.length)
-    return count === 1 ? 'The only site is connected.' : `All ${count} sites are connected.`;
-  return `${count} of ${sites.length} sites ${count === 1 ? 'is' : 'are'} connected.`;
-}
-
-/** The worst first, and the sites that work in their given order. */
-export const illFirst = (sites: readonly SiteState[]): readonly SiteState[] =>
-  sites.toSorted((a, b) => SITE_STATES.indexOf(a.state) - SITE_STATES.indexOf(b.state));
 
 /** One line for each state that is not `connected`: `oslo and rome: down`. */
 export function illLines(sites: readonly SiteState[], maxNames: number): readonly string[] {
@@ -35,12 +18,6 @@ export function illLines(sites: readonly SiteState[], maxNames: number): readonl
     return `${listText(names, maxNames)}: ${text}`;
   });
 }
-
-/** `147 down, 40 connected`. */
-const countsText = (sites: readonly SiteState[]): string =>
-  [...groupBy(sites, ({ state }) => state)]
-    .map(([state, all]) => `${all.length} ${state.replace('_', ' ')}`)
-    .join(', ');
 
 function siteColumns(sites: readonly SiteState[], now: number): readonly Column<SiteState>[] {
   const gateway: Column<SiteState> = {
@@ -86,52 +63,4 @@ export function siteTable(
     output.renderTable(shown, siteColumns(shown, now)).trimEnd(),
     ...(rest.length === 0 ? [] : [output.style.dim(entry(more, output.columns, ''))]),
   ].join('\n');
-}
-
-/**
- * The outages of sites as the table has them, unless they affect a service of the operator. Many become one incident. A branch knows
- * only that its hub has no link to a site, and says that the site is down.
- */
-export function withJoinedOutages(story: Story, sites: readonly SiteState[]): Story {
-  const down = sites.filter(({ state, text }) => state === 'down' && ['down', 'unreachable'].includes(text));
-  const siteOf = new Map(down.flatMap((site) => site.gateways.map(({ id }) => [id, site])));
-  const lostIn = ({ site_ids }: ClusterIncident) => site_ids.flatMap((id) => siteOf.get(id) ?? []);
-  const heard = new Set(
-    sites.flatMap(({ links, gateways }) => (links.length > 0 ? gateways.map(({ name }) => name) : [])),
-  );
-  const isHearsay = ({ cause, consequences }: ClusterIncident): boolean =>
-    cause === 'exit_down' && consequences.every((one) => one.cause !== cause || !heard.has(one.host));
-  const isOutage = (one: ClusterIncident): boolean =>
-    (lostIn(one).length > 0
-      ? ['peer-unreachable', 'peer-pending', 'exit_down'].includes(one.cause)
-      : isHearsay(one)) && namedServices(one.cause, one.services).length === 0;
-  const [outages, others] = [
-    story.incidents.filter(isOutage),
-    story.incidents.filter((one) => !isOutage(one)),
-  ];
-  const explained = new Set(others.flatMap(lostIn));
-  const lost = down.filter((site) => !explained.has(site));
-  const [first] = outages;
-  if (first === undefined || lost.length === 0) return story;
-  const shared = { ...first, severity: worst(outages.map(({ severity }) => severity)), services: [] };
-  const ofSite = (site: SiteState): ClusterIncident =>
-    outages.find((one) => one.cause === 'peer-unreachable' && lostIn(one).includes(site)) ?? {
-      ...shared,
-      from: site.since,
-      summary: `${site.name} is ${site.text}`,
-      detail: null,
-    };
-  const names = lost.map(({ name }) => name);
-  const ofAll = {
-    ...shared,
-    from: null,
-    summary: `${names.length} sites are ${lost[0]?.text}`,
-    detail: listText(names, 4),
-  };
-  const missing = story.missing.filter(({ peer_id }) => !siteOf.has(peer_id));
-  return {
-    ...story,
-    missing,
-    incidents: [...(lost.length > MAX_OUTAGES ? [ofAll] : lost.map(ofSite)), ...others],
-  };
 }

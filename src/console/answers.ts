@@ -2,6 +2,7 @@ import type { Answer, ItemOf } from '../../cli/answers.ts';
 
 export type Network = Answer<'GET /v1/timeline/state'>;
 export type Site = ItemOf<Network['sites']>;
+export type SiteMap = NonNullable<Network['site_map']>;
 export type Service = ItemOf<Network['services']>;
 export type Summary = Answer<'GET /v1/timeline'>;
 export type LogEvent = ItemOf<Answer<'GET /v1/timeline/events'>['events']>;

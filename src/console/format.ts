@@ -1,3 +1,5 @@
+import { roundTripText } from '../../events/text/uplink-text.ts';
+import type { SiteState } from '../../projections/verdict/site-states.ts';
 import type { LogEvent, Network } from './answers.ts';
 
 export const KIND_NAMES: Readonly<Record<LogEvent['kind'], string>> = {
@@ -33,3 +35,19 @@ export function shortened(text: string, length: number): string {
 
 export const siteName = ({ sites }: Network, id: string): string =>
   sites.find((site) => site.id === id)?.name ?? id;
+
+/** In a cluster without sites, each member stands for one. */
+export const memberNoun = ({ site_map }: Network): string => (site_map ? 'peer' : 'site');
+
+/** `paris`, or `paris: gw-2` for a gateway whose name does not tell its site. */
+export function placeName(
+  { site_map }: Network,
+  { id, name }: { readonly id: string; readonly name: string },
+) {
+  const site = site_map?.sites.find(({ gateways }) => gateways.some((one) => one.id === id));
+  return site === undefined || name.startsWith(site.name) ? name : `${site.name}: ${name}`;
+}
+
+/** `12 ms · 40 Mbit/s`. With room for one figure, the traffic comes first. */
+export const figuresText = ({ rtt_ms, bits_per_second: rate }: SiteState, most = 2): string =>
+  [rtt_ms === null ? [] : roundTripText(rtt_ms), rate ? rateText(rate) : []].flat().slice(-most).join(' · ');

@@ -1,7 +1,7 @@
 /** The incidents of the cluster: the worst one as a sentence on the map, and all of them on the page Health. */
 import type { ComponentChildren } from 'preact';
 import type { ClusterIncident, Story } from '../../projections/verdict/story.ts';
-import { fateLines, headlineOf, inOrder } from '../../projections/verdict/story-text.ts';
+import { fateLines, headlineOf, inOrder, namedServices } from '../../projections/verdict/story-text.ts';
 import { Badge, Link } from './parts.tsx';
 import { useSession } from './session.ts';
 
@@ -10,10 +10,14 @@ const MAX_NAMES = 8;
 export const problemsOf = ({ incidents }: Story): readonly ClusterIncident[] =>
   inOrder(incidents.filter(({ severity }) => severity !== 'info'));
 
+const told = (one: ClusterIncident) => ({ ...one, services: namedServices(one.cause, one.services) });
+
 /** `day`: a time whose date goes without saying. */
 function Headline({ incident, day }: { readonly incident: ClusterIncident; readonly day: string }) {
   const { zone } = useSession();
-  return <>{headlineOf(incident, (time) => zone.text(time).replace(zone.text(day).slice(0, 11), ''))}</>;
+  return (
+    <>{headlineOf(told(incident), (time) => zone.text(time).replace(zone.text(day).slice(0, 11), ''))}</>
+  );
 }
 
 /** The map shows traffic and links, so it leaves out the warnings about a host's settings. */
@@ -55,7 +59,7 @@ export function IncidentList({
                 <Headline incident={incident} day={day} />
               </h3>
             </div>
-            {fateLines(incident, MAX_NAMES).map((line) => (
+            {fateLines(told(incident), MAX_NAMES).map((line) => (
               <p key={line}>{line}</p>
             ))}
             {remedyOf?.(incident)}

@@ -32,8 +32,17 @@ export const overlap = (a: Box, b: Box): boolean =>
   Math.abs(a.x - b.x) < (a.width + b.width) / 2 + GAP &&
   Math.abs(a.y - b.y) < (a.height + b.height) / 2 + GAP;
 
-/** Cards at equal distances, clockwise from the left. The ring is an ellipse, with straight sides of length `extra`. */
-function spread(places: number, card: Size, { width, height }: Size, extra: number): readonly Box[] {
+/**
+ * Cards at equal distances, clockwise from the left. The ring is an ellipse, with straight sides of length `extra`.
+ * @param turn moves all cards on, by a part of their distance
+ */
+export function spread(
+  places: number,
+  card: Size,
+  { width, height }: Size,
+  extra = 0,
+  turn = 0,
+): readonly Box[] {
   const [rx, ry] = [(width - card.width) / 2 - MARGIN, (height - card.height) / 2 - MARGIN];
   const half = (from: number, y: number) =>
     Array.from({ length: STEPS + 1 }, (_, step) => ({
@@ -50,7 +59,7 @@ function spread(places: number, card: Size, { width, height }: Size, extra: numb
   });
   const spacing = legs.reduce((sum, { length }) => sum + length, 0) / places;
   const cards: Box[] = [];
-  let next = 0;
+  let next = turn * spacing;
   for (const { from, to, length } of legs) {
     for (; next < length && cards.length < places; next += spacing) {
       const along = (axis: keyof Point) => Math.round(from[axis] + ((to[axis] - from[axis]) * next) / length);
@@ -58,8 +67,12 @@ function spread(places: number, card: Size, { width, height }: Size, extra: numb
     }
     next -= length;
   }
-  // An odd number of cards leaves the right end of the ring empty.
-  const shift = Math.round((width / 2 + rx - Math.max(...cards.map(({ x }) => x))) / 2);
+  return cards;
+}
+
+/** An odd number of cards leaves the right end of the ring empty. */
+function centered(cards: readonly Box[], { width }: Size): readonly Box[] {
+  const shift = Math.round((width - MARGIN - Math.max(...cards.map((one) => one.x + one.width / 2))) / 2);
   return cards.map((one) => ({ ...one, x: one.x + shift }));
 }
 
@@ -104,12 +117,12 @@ export function ringOf(places: number, room: Size): Ring {
   const fits = (cards: readonly Box[]) =>
     cards.every((a, at) => !cards.slice(0, at).some((b) => overlap(a, b)));
   if (places <= MOST_LARGE && size.width >= 3.5 * LARGE.width) {
-    const cards = spread(places, LARGE, size, 0);
+    const cards = centered(spread(places, LARGE, size), size);
     if (fits(cards)) return { ...size, size: 'large', cards };
   }
   if (places > MAX_SMALL) return frameOf(places, size);
   for (let extra = 0; ; extra = Math.ceil(1.1 * extra) + SMALL.height) {
-    const cards = spread(places, SMALL, size, extra);
+    const cards = centered(spread(places, SMALL, size, extra), size);
     if (fits(cards) || extra > 4 * places * SMALL.height)
       return {
         width: size.width,

@@ -1,9 +1,10 @@
 /** The picture: a card for each site, a line for each direction between two sites, and a label for each pair. */
 
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { groupBy } from '../../events/group-by.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
+import { Canvas, styleOf } from './canvas.tsx';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { type Box, heightFor, lineBetween, placeLabels, type Ring, ringOf, type Size } from './layout.ts';
 import { Badge } from './parts.tsx';
@@ -21,13 +22,6 @@ interface Scene {
   readonly network: Network;
   readonly observations: Observations;
 }
-
-const styleOf = ({ x, y, width, height }: Box) => ({
-  left: `${x - width / 2}px`,
-  top: `${y - height / 2}px`,
-  width: `${width}px`,
-  height: `${height}px`,
-});
 
 const endsOf = (service: Service): readonly string[] => [service.source_peer_id, service.target_peer_id];
 
@@ -167,21 +161,6 @@ function Picture({ room: { width, height }, ...scene }: Scene & { readonly room:
   );
 }
 
-export function NetworkMap(scene: Scene) {
-  const canvas = useRef<HTMLDivElement>(null);
-  const [room, setRoom] = useState<Size>();
-  useLayoutEffect(() => {
-    const element = canvas.current;
-    if (!element) return undefined;
-    const measure = () => setRoom({ width: element.clientWidth, height: element.clientHeight - 1 });
-    const observer = new ResizeObserver(measure);
-    measure();
-    observer.observe(element);
-    return () => observer.disconnect();
-  }, []);
-  return (
-    <div class="canvas" style={{ '--height': `${heightFor(scene.network.places)}px` }} ref={canvas}>
-      {room && <Picture room={room} {...scene} />}
-    </div>
-  );
-}
+export const NetworkMap = (scene: Scene) => (
+  <Canvas height={heightFor(scene.network.places)}>{(room) => <Picture room={room} {...scene} />}</Canvas>
+);

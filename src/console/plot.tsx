@@ -11,6 +11,8 @@ interface Props {
   readonly times: readonly number[];
   /** One or two. */
   readonly lines: readonly (readonly (number | null)[])[];
+  /** Of the lines, where the page does not explain their colors. */
+  readonly names?: readonly string[];
   readonly text: (value: number) => string;
   readonly events: readonly LogEvent[];
   /** The time that the timeline shows. */
@@ -58,7 +60,7 @@ function timeLabels(times: readonly number[], step: number, zone: Zone): string[
 }
 
 export function Plot(props: Props) {
-  const { title, times, lines, text, events, mark, isWide } = props;
+  const { title, times, lines, names, text, events, mark, isWide } = props;
   const { go, zone } = useSession();
   const box = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | undefined>(undefined);
@@ -156,7 +158,10 @@ export function Plot(props: Props) {
       <div class="heading directions">
         <h2 class="grow">{title}</h2>
         {lines.map(({ [index]: value }, line) => (
-          <b key={COLOURS[line]}>{value == null ? '–' : text(value)}</b>
+          <b key={COLOURS[line]}>
+            {names && `${names[line]} `}
+            {value == null ? '–' : text(value)}
+          </b>
         ))}
       </div>
       <div ref={box} role="img" aria-label={`${title}, at most ${text(peak)}`} />

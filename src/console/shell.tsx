@@ -3,12 +3,14 @@
 import { useEffect } from 'preact/hooks';
 import type { Api } from './api.ts';
 import { useClusterPast } from './cluster-past.ts';
+import { placeName } from './format.ts';
 import { AuditPage } from './pages/audit.tsx';
 import { ChangesPage } from './pages/changes.tsx';
 import { DriftPage } from './pages/drift.tsx';
 import { HealthPage } from './pages/health.tsx';
 import { HistoryPage } from './pages/history.tsx';
-import { MapPage } from './pages/map.tsx';
+import { MapPage, PeersPage } from './pages/map.tsx';
+import { SitePage } from './pages/site.tsx';
 import { TrafficPage } from './pages/traffic.tsx';
 import { Link, Problem } from './parts.tsx';
 import { hrefOf, usePlace } from './place.ts';
@@ -75,9 +77,9 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
               value={place.host ?? pulse.peerId}
               onChange={(event) => switchHost(event.currentTarget.value)}
             >
-              {network.sites.map(({ id, name }) => (
-                <option key={id} value={id}>
-                  {name}
+              {network.sites.map((member) => (
+                <option key={member.id} value={member.id}>
+                  {placeName(network, member)}
                 </option>
               ))}
             </select>
@@ -103,6 +105,10 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
           <HealthPage network={network} />
         ) : current.page === 'history' ? (
           <HistoryPage past={past} />
+        ) : place.page === 'site' ? (
+          network && <SitePage network={network} past={past} />
+        ) : place.page === 'peers' ? (
+          network && <PeersPage network={network} />
         ) : (
           network && <current.View network={network} />
         )}

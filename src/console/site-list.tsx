@@ -1,6 +1,6 @@
 /** The sites that are ill, so that nobody has to search the map, and the details of the selected site. */
 import type { Network, Observations, Site } from './answers.ts';
-import { counted } from './format.ts';
+import { counted, memberNoun } from './format.ts';
 import { Badge, Link } from './parts.tsx';
 import { rankOf } from './service-states.ts';
 import { siteStateOf, uplinkTone, uplinkWord } from './site-states.ts';
@@ -28,7 +28,7 @@ export function IllSites({
   return (
     <section class="card ill-sites" aria-label="Sites with problems">
       <h2>
-        {ill.length} of {counted(network.sites.length, 'site')}{' '}
+        {ill.length} of {counted(network.sites.length, memberNoun(network))}{' '}
         {ill.length === 1 ? 'has a problem' : 'have problems'}
       </h2>
       <ul>

@@ -4,9 +4,11 @@ import type { Change, Network } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { EffectCard } from '../effect-card.tsx';
 import { counted } from '../format.ts';
-import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Time } from '../parts.tsx';
-import { useLoad, useSession } from '../session.ts';
+import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Table, Time } from '../parts.tsx';
+import { useAnswer, useLoad, useSession } from '../session.ts';
 import { undoCommand } from '../undo.ts';
+
+const MAX_COMMANDS = 20;
 
 const Signature = ({ by }: { readonly by: Change['by'] }) =>
   by && (
@@ -44,6 +46,35 @@ function ChangeCard({ change, undo }: { readonly change: Change; readonly undo: 
   );
 }
 
+/** One command to a site changes many peers, services and routes, so the commands come first. */
+function Commands({ after, until }: { readonly after: string; readonly until: string | undefined }) {
+  const { api } = useSession();
+  const query = api.may('history.read') ? { since: after, until, limit: MAX_COMMANDS } : undefined;
+  const { data } = useAnswer('/v1/history/outline', query);
+  const changes = data?.changes.filter(({ time }) => time > after) ?? [];
+  if (changes.length === 0) return null;
+  return (
+    <section class="card events" aria-label="Commands">
+      <h3>{data?.has_older_changes ? `The last ${MAX_COMMANDS} commands` : 'Commands'}</h3>
+      <Table columns={['Time', 'What changed', 'By']}>
+        {changes.map(({ time, text, more, author, reason }) => (
+          <tr key={`${time} ${text}`}>
+            <td>
+              <Link to={{ page: 'map', at: time }}>
+                <Time of={time} />
+              </Link>
+            </td>
+            <td>{more === 0 ? text : `${text} (and ${more} more)`}</td>
+            <td>
+              <Author by={{ ...author, actor: author.name, ...(reason !== null && { reason }) }} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </section>
+  );
+}
+
 export function ChangesPage({ network }: { readonly network: Network }) {
   const { api, place, pulse, zone } = useSession();
   const { from, at, host } = place;
@@ -71,6 +102,7 @@ export function ChangesPage({ network }: { readonly network: Network }) {
           between {zone.text(data.from.time)} and {untilNow ? 'now' : zone.text(data.to.time)}
         </span>
       </div>
+      {network.site_map && <Commands after={data.from.time} until={untilNow ? undefined : data.to.time} />}
       {data.late && (
         <div class="card finding">
           <p>

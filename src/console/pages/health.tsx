@@ -3,15 +3,18 @@ import { useState } from 'preact/hooks';
 import type { Answer, ItemOf } from '../../../cli/answers.ts';
 import { groupBy } from '../../../events/group-by.ts';
 import { roleText } from '../../../events/text/role-text.ts';
+import { connectedText, withJoinedOutages } from '../../../projections/verdict/site-text.ts';
 import type { ClusterIncident, Story } from '../../../projections/verdict/story.ts';
 import type { Network } from '../answers.ts';
 import { counted, rounded } from '../format.ts';
 import { IncidentList, problemsOf } from '../incident-list.tsx';
+import { useObserved } from '../observed.ts';
 import { Badge, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { PathTable } from '../path-table.tsx';
 import { Remedy } from '../remedy.tsx';
-import { type Report, storyIn, useReports } from '../reports.ts';
+import type { Report } from '../reports.ts';
 import { useAnswer, useSession } from '../session.ts';
+import { SiteLink } from '../sites/table.tsx';
 
 const MOST_ALIKE = 3;
 const SEVERITIES = ['critical', 'warning', 'info'];
@@ -63,7 +66,7 @@ interface Scene {
 /** Each member judges only its own conditions, so every other one is asked too. This host comes first. */
 function useMembers<T>({ network }: Scene, own: T | undefined, partOf: (report: Report) => T | undefined) {
   const { pulse } = useSession();
-  const { reports } = useReports(network, false);
+  const { reports, story, sites } = useObserved(network, false);
   const nameOf = (id: string | undefined) => network?.sites.find((one) => one.id === id)?.name;
   const far = [...reports].flatMap(([id, report]) =>
     id === pulse.peerId ? [] : { host: nameOf(id) ?? id, answer: report && partOf(report) },
@@ -72,7 +75,8 @@ function useMembers<T>({ network }: Scene, own: T | undefined, partOf: (report: 
     answers: [{ host: nameOf(pulse.peerId) ?? 'this host', answer: own }, ...far].flatMap(
       ({ host, answer }) => (answer ? [{ host, answer }] : []),
     ),
-    story: network && reports.size > 0 ? storyIn(network, reports) : undefined,
+    story: network && reports.size > 0 ? withJoinedOutages(story, sites) : undefined,
+    sites: reports.size > 0 ? sites : [],
   };
 }
 
@@ -166,9 +170,11 @@ function PresentHealth({ network }: Scene) {
   const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
     measured: true,
   });
-  const { answers, story } = useMembers({ network }, data, ({ status }) => status);
+  const { answers, story, sites } = useMembers({ network }, data, ({ status }) => status);
   if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
   if (data === undefined) return <Pending error={error} />;
+  const siteOf = (peer: string) =>
+    network?.site_map?.sites.filter(({ gateways }) => gateways.some(({ id }) => id === peer)) ?? [];
   const all = answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host })));
   const conditions = worstFirst(
     [...groupBy(all, ({ code, text, remedy }) => `${code} ${text} ${remedy}`).values()].flatMap((same) =>
@@ -180,6 +186,7 @@ function PresentHealth({ network }: Scene) {
       <Problem error={error} />
       <div class="heading">
         <h2>{titleOf(story)}</h2>
+        {sites.length > 0 && <span>{connectedText(sites)}</span>}
         <span class="muted">
           Arctic {data.version} · license {data.license_state}
         </span>
@@ -202,12 +209,30 @@ function PresentHealth({ network }: Scene) {
       </AllConditions>
       <section class="card events">
         <h2>Peers</h2>
-        <Table columns={['Name', 'State', 'Role', 'Address', 'Version', 'Log', 'Last seen']}>
+        <Table
+          columns={[
+            'Name',
+            ...(network?.site_map ? ['Site'] : []),
+            'State',
+            'Role',
+            'Address',
+            'Version',
+            'Log',
+            'Last seen',
+          ]}
+        >
           {data.peers.map((peer) => (
             <tr key={peer.id}>
               <td>
                 <b>{peer.name}</b>
               </td>
+              {network?.site_map && (
+                <td>
+                  {siteOf(peer.id).map((site) => (
+                    <SiteLink key={site.id} site={site} />
+                  ))}
+                </td>
+              )}
               <td>
                 <Badge tone={peer.state} />
               </td>

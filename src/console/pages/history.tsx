@@ -80,6 +80,15 @@ function Choice({
   );
 }
 
+/** The sites, and the members that are no gateway of one. */
+function placesIn({ sites = [], members }: Collected['roster']): Collected['roster']['members'] {
+  const gateways = new Set(sites.flatMap(({ gateway_ids }) => gateway_ids));
+  return [
+    ...sites.map(({ id, name }) => ({ id, name, from: null, until: null })),
+    ...members.filter(({ id }) => !gateways.has(id)),
+  ];
+}
+
 export function HistoryPage({ past: { data, error, stale } }: { readonly past: Loaded<Collected> }) {
   const { api, place, go } = useSession();
   const timeline = useMemo(() => data && timelineOf(data, MAX_ENTRIES), [data]);
@@ -92,7 +101,7 @@ export function HistoryPage({ past: { data, error, stale } }: { readonly past: L
             {data?.is_limited ? 'Changes, and the incidents of this host' : 'History of the cluster'}
           </h2>
           <Choice label="Service" filter="service" among={data?.roster.services} />
-          <Choice label="Site" filter="site" among={data?.roster.members} />
+          <Choice label="Site" filter="site" among={data && placesIn(data.roster)} />
           <label>
             Network
             <input

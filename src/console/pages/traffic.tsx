@@ -2,7 +2,7 @@ import { useRef } from 'preact/hooks';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
-import { NOTABLE, rateText, rounded, siteName } from '../format.ts';
+import { NOTABLE, placeName, rateText, rounded, siteName } from '../format.ts';
 import { LargestUsers } from '../largest-users.tsx';
 import { LineNow } from '../line-now.tsx';
 import { LineThen } from '../line-then.tsx';
@@ -10,23 +10,10 @@ import { Empty, NeedsScope, Problem } from '../parts.tsx';
 import { PathsBetween } from '../path-table.tsx';
 import { rangeOf } from '../place.ts';
 import { Plot } from '../plot.tsx';
+import { aligned, type Metric, ticksOf } from '../samples.ts';
 import { TICK_MS, useLoad, useSession } from '../session.ts';
 
 const MOST_EVENTS = 100;
-/** A plot of long steps is reloaded once a minute. */
-const MOST_TICKS = 12;
-
-type Metric = Exclude<keyof Samples, 'times' | 'step_ms'>;
-
-/** Two hosts sample at different instants: the values of one, at the times of the other. */
-function aligned(samples: Samples | undefined, metric: Metric, times: readonly number[]) {
-  let index = 0;
-  return times.map((time) => {
-    const distance = (at: number) => Math.abs((samples?.times[at] ?? Number.POSITIVE_INFINITY) - time);
-    while (distance(index + 1) < distance(index)) index += 1;
-    return distance(index) <= (samples?.step_ms ?? TICK_MS) ? (samples?.[metric][index] ?? null) : null;
-  });
-}
 
 /** Only the sender sees loss and waits for the limit, so each direction comes from its own end. The far end's line comes first. */
 function plotsOf(near: Samples, far: Samples | undefined) {
@@ -52,9 +39,20 @@ function plotsOf(near: Samples, far: Samples | undefined) {
 export function TrafficPage({ network }: { readonly network: Network }) {
   const { api, place, go, pulse, zone } = useSession();
   const here = pulse.peerId ?? '';
-  const peers = network.sites.filter(({ id }) => id !== here);
-  const choices = [...network.services, ...peers];
-  const { id } = choices.find((one) => one.id === place.focus) ?? choices[0] ?? {};
+  const peers = network.sites
+    .filter(({ id }) => id !== here)
+    .map((one) => ({ id: one.id, name: placeName(network, one) }));
+  const sites = network.site_map?.sites ?? [];
+  const gateways = new Set(sites.flatMap((site) => site.gateways.map(({ id }) => id)));
+  const groups = {
+    Sites: peers.filter(({ id }) => gateways.has(id)),
+    Services: network.services,
+    Peers: peers.filter(({ id }) => !gateways.has(id)),
+  };
+  const choices = Object.values(groups).flat();
+  const ofSite = sites.find((one) => one.id === place.focus)?.gateways ?? [];
+  const focus = (ofSite.find(({ is_active }) => is_active) ?? ofSite[0])?.id ?? place.focus;
+  const { id } = choices.find((one) => one.id === focus) ?? choices[0] ?? {};
   const service = network.services.find((one) => one.id === id);
   const ends = service ? [service.source_peer_id, service.target_peer_id] : [here, id];
   const [near = '', far = ''] = ends[1] === here ? ends.reverse() : ends;
@@ -70,8 +68,8 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         .get('/v1/traffic/samples', { id: service ? id : near, ...range }, { host: far, timeoutMs: TICK_MS })
         .catch(() => undefined),
     ]);
-    const { times, step_ms = TICK_MS } = samples;
-    ticksAStep.current = Math.max(1, Math.min(MOST_TICKS, step_ms / TICK_MS));
+    const { times, step_ms } = samples;
+    ticksAStep.current = ticksOf(step_ms);
     const query = {
       since: isoTime(times[0] ?? Date.now() + pulse.skew),
       until: range.until,
@@ -100,8 +98,14 @@ export function TrafficPage({ network }: { readonly network: Network }) {
         <label>
           Traffic of
           <select value={id} onChange={(event) => go({ focus: event.currentTarget.value })}>
-            <optgroup label="Services">{options(network.services)}</optgroup>
-            <optgroup label="Peers">{options(peers)}</optgroup>
+            {Object.entries(groups).map(
+              ([label, things]) =>
+                things.length > 0 && (
+                  <optgroup key={label} label={label}>
+                    {options(things)}
+                  </optgroup>
+                ),
+            )}
           </select>
         </label>
         <b>

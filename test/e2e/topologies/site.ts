@@ -15,7 +15,7 @@ export const within = <T>(what: string, probe: () => Promise<T | undefined | fal
 
 /** The sites are joined unless `join` is false. The lab is removed with the test. */
 export async function createSites(
-  t: Test,
+  t: Pick<Test, 'teardown'>,
   lines: Readonly<Record<string, Line>>,
   options: ClusterOptions = {},
 ) {

@@ -1,0 +1,249 @@
+/** One site: its networks, gateways, links, access rules, availability and traffic. */
+import { useMemo } from 'preact/hooks';
+import { lengthText } from '../../../events/audit/html.ts';
+import { percentText } from '../../../events/audit/report-opening.ts';
+import { namedRuleText } from '../../../events/text/access-text.ts';
+import { roundTripText } from '../../../events/text/uplink-text.ts';
+import type { Collected } from '../../../projections/verdict/collect.ts';
+import type { SiteState } from '../../../projections/verdict/site-states.ts';
+import type { Network, Observations, SiteMap } from '../answers.ts';
+import { counted, figuresText, rateText } from '../format.ts';
+import { IncidentList } from '../incident-list.tsx';
+import { useObserved } from '../observed.ts';
+import { Badge, Empty, Link, NeedsScope, Pending, Table, Time } from '../parts.tsx';
+import { type Loaded, useAnswer, useSession } from '../session.ts';
+import { uplinkTone, uplinkWord } from '../site-states.ts';
+import { pastOf } from '../sites/availability.ts';
+import { LINE_TONES, linesOf, type SiteLine } from '../sites/lines.ts';
+import { ROLES } from '../sites/states.ts';
+import { SiteLink, StateText } from '../sites/table.tsx';
+import { SiteTraffic } from '../sites/traffic.tsx';
+
+const MAX_OUTAGES = 5;
+const WORST_FIRST = Object.keys(LINE_TONES);
+
+type Settings = SiteMap['sites'][number];
+
+function Networks({ settings: { networks, local_networks = [] } }: { readonly settings: Settings }) {
+  return (
+    <section class="card" aria-label="Networks">
+      <h2>Networks</h2>
+      {networks.length === 0 && <p class="muted">This site has no networks.</p>}
+      <ul class="rows">
+        {[...networks, ...local_networks].map((cidr, at) => (
+          <li key={cidr}>
+            <code>{cidr}</code> {at >= networks.length && <span class="muted">local: not carried</span>}
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function Gateways(props: {
+  site: SiteState;
+  settings: Settings;
+  network: Network;
+  observations: Observations;
+}) {
+  const { site, settings, network, observations } = props;
+  return (
+    <section class="card" aria-label="Gateways">
+      <h2>Gateways</h2>
+      {site.gateways.length === 0 && <p class="muted">This site has no gateway.</p>}
+      <ul class="rows">
+        {site.gateways.map(({ id, name, is_active, is_up }) => {
+          const { reason, uplinks = [] } = observations.get(id) ?? {};
+          return (
+            <li key={id}>
+              <p class="heading">
+                <Link to={{ page: 'peers', focus: id }}>{name}</Link>
+                <code class="muted grow">{network.sites.find((one) => one.id === id)?.address}</code>
+                {is_active && <Badge tone="info">active</Badge>}
+                <Badge tone={is_up === null ? 'unknown' : is_up ? 'up' : 'down'} />
+              </p>
+              {is_up === false && <p class="muted">{reason}</p>}
+              {uplinks.map((uplink) => (
+                <p key={uplink.name} class="heading uplink">
+                  <span class="muted grow">
+                    {uplink.standby ? 'standby' : 'uplink'} {uplink.name}
+                    {uplink.reason && `: ${uplink.reason}`}
+                  </span>
+                  <Badge tone={uplinkTone(uplink)}>{uplinkWord(uplink)}</Badge>
+                </p>
+              ))}
+            </li>
+          );
+        })}
+      </ul>
+      {settings.shared_address && (
+        <p class="muted">
+          Shared address <code>{settings.shared_address}</code>
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Links({ site, lines }: { readonly site: SiteState; readonly lines: readonly SiteLine[] }) {
+  const own = lines
+    .filter(({ ends }) => ends.includes(site))
+    .sort((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
+  return (
+    <section class="card" aria-label="Links">
+      <h2>Links</h2>
+      {own.length === 0 ? (
+        <p class="muted">This site has no link.</p>
+      ) : (
+        <div class="rows">
+          <Table columns={['To', 'State', 'RTT', 'Traffic']}>
+            {own.map(({ key, ends: [a, b], kind, state, rtt_ms, bits_per_second: rate }) => {
+              const far = a === site ? b : a;
+              return (
+                <tr key={key}>
+                  <td>
+                    <SiteLink site={far} />{' '}
+                    <span class="muted">{kind === 'direct' ? kind : ROLES[far.role]}</span>
+                  </td>
+                  <td>
+                    <Badge tone={LINE_TONES[state]}>{state}</Badge>
+                  </td>
+                  <td>{rtt_ms !== null && roundTripText(rtt_ms)}</td>
+                  <td>{rate > 0 && rateText(rate)}</td>
+                </tr>
+              );
+            })}
+          </Table>
+        </div>
+      )}
+    </section>
+  );
+}
+
+function AccessRules({ site }: { readonly site: string }) {
+  const { place } = useSession();
+  const { data, error, stale } = useAnswer('/v1/timeline/state', { at: place.at, site });
+  const rules = data?.site_map?.access_rules;
+  return (
+    <section class="card" aria-label="Access rules" aria-busy={stale}>
+      <h2>Access rules</h2>
+      {rules === undefined && <Pending error={error} />}
+      {rules?.length === 0 && <p class="muted">No access rule restricts this site.</p>}
+      <ul class="rows">
+        {rules?.map((rule) => (
+          <li key={rule.key}>
+            <Badge tone={rule.action === 'deny' ? 'down' : 'up'}>{rule.action}</Badge>{' '}
+            {namedRuleText(rule)
+              .slice(rule.action.length + 1)
+              .replace(' -> ', ' → ')}
+            <p class="muted">
+              {rule.id !== null && `rule ${rule.id}${rule.reason ? ': ' : ''}`}
+              <bdi>{rule.reason}</bdi>
+            </p>
+          </li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function Figures({ collected, site }: { readonly collected: Collected; readonly site: string }) {
+  const past = useMemo(() => pastOf(collected, site), [collected, site]);
+  if (collected.is_limited)
+    return <p class="muted">Only the console of a full member has the records of all sites.</p>;
+  if (past === undefined) return <p class="muted">This site had no gateway in this period.</p>;
+  const { available, down, possibly_down, unknown, outages, incidents } = past;
+  const all = available + down + possibly_down + unknown;
+  if (unknown === all) return <p class="muted">No host has a record of this site in this period.</p>;
+  const bounds = new Set([available, all - down].map((ms) => Number(percentText(ms, all))));
+  const parts = [
+    outages === 0 ? 'no outage' : counted(outages, 'outage'),
+    down > 0 && `down for ${lengthText(down)}`,
+    possibly_down > 0 && `possibly down for ${lengthText(possibly_down)}`,
+    unknown > 0 && `no record of ${lengthText(unknown)}`,
+  ];
+  return (
+    <>
+      <p>
+        <b class="figure">{[...bounds].join(' to ')} %</b> of {lengthText(all)}
+      </p>
+      <p class="muted">{parts.filter(Boolean).join(', ')}</p>
+      <ul class="rows">
+        {incidents.slice(0, MAX_OUTAGES).map(({ from, until, summary }) => (
+          <li key={`${from} ${summary}`}>
+            {from && (
+              <Link to={{ page: 'map', at: from }}>
+                <Time of={from} />
+              </Link>
+            )}{' '}
+            {summary}
+            {from && until && ` (${lengthText(Date.parse(until) - Date.parse(from))})`}
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}
+
+function Availability({ past: { data, error, stale }, site }: { past: Loaded<Collected>; site: string }) {
+  const { api } = useSession();
+  return (
+    <section class="card" aria-label="Availability" aria-busy={stale}>
+      <h2>Availability</h2>
+      {!api.may('history.read') ? (
+        <NeedsScope scope="history.read" />
+      ) : data ? (
+        <Figures collected={data} site={site} />
+      ) : (
+        <Pending error={error} />
+      )}
+    </section>
+  );
+}
+
+export function SitePage({ network, past }: { readonly network: Network; readonly past: Loaded<Collected> }) {
+  const { place, zone } = useSession();
+  const { observations, story, sites } = useObserved(network);
+  const map = network.site_map;
+  const site = sites.find(({ id }) => id === place.focus);
+  const settings = map?.sites.find(({ id }) => id === place.focus);
+  const back = <Link to={{ page: 'map', focus: undefined }}>All sites</Link>;
+  if (site === undefined || settings === undefined)
+    return (
+      <Empty>
+        There is no such site{place.at && ' at that time'}. {back}
+      </Empty>
+    );
+  const hub = sites.find(({ role }) => role === 'hub')?.gateways.filter(({ is_up }) => is_up !== false) ?? [];
+  const isOwn = (id: string): boolean => site.gateways.some((one) => one.id === id);
+  // A warning that many hosts share belongs on the page Health.
+  const incidents = story.incidents.filter(
+    ({ site_ids, severity }) => site_ids.some(isOwn) && (severity === 'critical' || site_ids.every(isOwn)),
+  );
+  return (
+    <div class="stack site-page">
+      <div class="heading">
+        <h2>{site.name}</h2>
+        {ROLES[site.role] && <Badge tone="info">{ROLES[site.role]}</Badge>}
+        <StateText site={site} day={network.time} />
+        <span class="muted grow">{[site.path, figuresText(site)].filter(Boolean).join(' · ')}</span>
+        {place.at && <Badge tone="past">{zone.text(network.time)}</Badge>}
+        <Link to={{ page: 'history', site: site.id }}>History</Link>
+        {back}
+      </div>
+      <IncidentList story={{ ...story, incidents, missing: [] }} day={network.time} />
+      <div class="parts">
+        <Networks settings={settings} />
+        <Gateways {...{ site, settings, network, observations }} />
+        <Links site={site} lines={linesOf(sites, map?.layout.links)} />
+        <AccessRules site={site.id} />
+        <Availability past={past} site={site.id} />
+        <SiteTraffic
+          site={site}
+          witness={site.role === 'hub' ? undefined : (hub.find((one) => one.is_active) ?? hub[0])?.id}
+          time={network.time}
+        />
+      </div>
+    </div>
+  );
+}
