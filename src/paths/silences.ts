@@ -82,7 +82,9 @@ export function createSilenceWatch({ clock, contacts, record }: SilenceWatchDeps
     const gone = [...before].flatMap(([peerId, { isRecorded }]): Contact | [] =>
       isRecorded && !listed.has(peerId) ? { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } : [],
     );
-    const events = [...present, ...gone].flatMap((contact) => {
+    // Node 20's optimized code has crashed in this loop on a hub with hundreds of peers that were never heard.
+    const heard = present.filter(({ peerId, heardAgoMs }) => heardAgoMs !== null || before.has(peerId));
+    const events = [...heard, ...gone].flatMap((contact) => {
       const { hearing, event } = nextHearing(before.get(contact.peerId), contact, now);
       if (hearing !== undefined && listed.has(contact.peerId)) hearings.set(contact.peerId, hearing);
       return event ?? [];
