@@ -299,6 +299,17 @@ t.test('a line that jumps and pauses carries nearly as much as under BBR, with h
   t.ok(rates.reduce((sum, rate) => sum + rate) > 0.91 * rates.length, 'on average', { rates });
 });
 
+t.test('a line whose directions pause apart keeps its rate, and a short queue', async (t) => {
+  const ratios = SEEDS.slice(0, 12).map((seed) => {
+    const back = drawMobile(seed + 1_000)['downCapacity'];
+    const scenario = { ...drawMobile(seed), down: 2, up: 4, upCapacity: back, seconds: 30 };
+    const [ours, direct] = [run(scenario), run({ ...scenario, way: 'bbr' })];
+    return [ours.rate / direct.rate, (ours.callMedian - scenario.rtt) / (direct.callMedian - scenario.rtt)];
+  });
+  const [rate, delay] = [0, 1].map((at) => ratios.reduce((sum, one) => sum + one[at], 0) / ratios.length);
+  t.ok(rate > 1 && delay < 0.45, 'compared with BBR, on average', { rate, delay });
+});
+
 t.test('the worst lines that the search has found get no worse', async (t) => {
   for (const row of readFileSync(new URL('./line/worst.txt', import.meta.url), 'utf8').split('\n')) {
     const [, aim, least, line = ''] = /^(\w+) (\S+) (.+)/.exec(row) ?? [];

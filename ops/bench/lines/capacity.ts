@@ -22,7 +22,7 @@ export const meanMbit = (times: readonly number[]): number =>
 
 /**
  * Two minutes of a mobile line in a vehicle. Every 0.2 to 3 s the rate of each direction jumps to between a quarter and three
- * times its usual one. One stretch in six is a pause of 0.1 to 1.5 s in both directions.
+ * times its usual one. One stretch in six is a pause of 0.1 to 1.5 s. As in recordings, each direction pauses on its own.
  */
 export function drawVehicle(
   seed: number,
@@ -31,16 +31,15 @@ export function drawVehicle(
 ): { down: number[]; up: number[] } {
   const chance = seededRandom(seed).fraction;
   const between = (least: number, most: number): number => least * (most / least) ** chance();
-  const [down, up]: [number[], number[]] = [[], []];
-  const fill = (times: number[], mbit: number, from: number, until: number): void => {
-    const gap = CHANCE_BITS / 1_000 / (mbit * between(0.25, 3));
-    for (let at = from + gap; at < until; at += gap * 2 * chance()) times.push(Math.floor(at));
-  };
-  for (let from = 0; from < DRAWN_MS; ) {
-    const until = from + between(200, 3_000);
-    fill(down, downMbit, from, until);
-    fill(up, upMbit, from, until);
-    from = until + (chance() < 0.2 ? between(100, 1_500) : 0);
+  function draw(mbit: number): number[] {
+    const times: number[] = [];
+    for (let from = 0; from < DRAWN_MS; ) {
+      const until = from + between(200, 3_000);
+      const gap = CHANCE_BITS / 1_000 / (mbit * between(0.25, 3));
+      for (let at = from + gap; at < until; at += gap * 2 * chance()) times.push(Math.floor(at));
+      from = until + (chance() < 0.2 ? between(100, 1_500) : 0);
+    }
+    return times;
   }
-  return { down, up };
+  return { down: draw(downMbit), up: draw(upMbit) };
 }

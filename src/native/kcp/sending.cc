@@ -19,6 +19,7 @@ constexpr double kCopiedLoss = 0.035;
 constexpr int64_t kTailUs = 2000;
 constexpr int64_t kLongestTimeoutUs = 2'000'000;
 constexpr int64_t kProbeEveryUs = 100'000, kProbeAfterDataUs = 600'000;
+constexpr int64_t kClosedPingUs = 200'000;
 constexpr int kMostBackoff = 6;
 // Beside other lanes: the longest timeout, and the queue behind which a datagram holds up its reader for too long.
 constexpr int64_t kLaneTimeoutUs = 250'000, kOverdueUs = 300'000;
@@ -44,7 +45,7 @@ void Association::AskLine(int64_t now_us) {
   loss = allowance_.own_loss.value_or(0);
   // Where acknowledgements come in bunches, as from a busy host, the window has to last from one to the next.
   allowance_.window += static_cast<uint64_t>(allowance_.rate * static_cast<double>(ack_gap_));
-  pacer_.Advance(now_us, allowance_.rate);
+  pacer_.Advance(now_us, allowance_.rate * allowance_.pace);
   saturated_ = allowance_.binding && now_us - pacer_.backlog_at() > srtt;
 }
 
@@ -94,6 +95,9 @@ void Association::Tick(int64_t now_us, Batch* out) {
     want_short_ = true;
     pinged_at_ = now_us;
   }
+  // A window that has shrunk stays closed until its last datagrams arrive. The reply to a ping shows whether they were lost.
+  if (!WindowOpen() && !sent_.empty() && confirmed_at - sent_.back().at > allowance_.base_rtt_us + kClosedPingUs)
+    want_short_ = true;
   // A line that is back from a gap must answer before a standby takes over, however long a queue has made its timeout.
   if (doubted && !standby && bundle_->lanes.several() && now_us - pinged_at_ >= kProbeEveryUs) {
     want_short_ = true;
@@ -302,14 +306,14 @@ int64_t Association::GroupDue() const {
 
 int64_t Association::NextAt(int64_t now_us) const {
   if (dead() || ended()) return kNever;
-  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever), in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
+  int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever),
+                           in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
   if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
   const bool declines = !want_ping && dry && bundle_->lanes.lead() != this;
   if ((declines && bundle_->waiting()) || (doubted && bundle_->lanes.several())) next = std::min(next, now_us + kLookUs);
-  if (declines || !(bundle_->waiting() || want_ping) || !WindowOpen()) return next;
-  next = std::min({next, std::max(now_us, pacer_.NextAt()), allowance_.until});
-  return next;
+  if (declines || !(bundle_->waiting() || want_ping)) return next;
+  return std::min({next, WindowOpen() ? std::max(now_us, pacer_.NextAt()) : kNever, allowance_.until});
 }
 
 void Association::Close(int64_t now_us, Batch* out, const char* why) {

@@ -40,7 +40,7 @@ struct Allowance {
   double rate = 0;
   // Most bytes on the way, for a sender that can count them.
   uint64_t window = 0;
-  // The rate changes at this time even without feedback.
+  // The rate or the window changes at this time even without feedback.
   int64_t until = 0;
   // The model has found the line's limit. Until then a sender with its own congestion control need not obey.
   bool binding = false;
@@ -49,6 +49,8 @@ struct Allowance {
   // The round trip without queues, and the share of packets that the line loses at any load. 0 and empty while unknown.
   int64_t base_rtt_us = 0;
   std::optional<double> own_loss = std::nullopt;
+  // A sender that obeys the window may send at this multiple of the rate.
+  double pace = 1;
 };
 
 // One direction of a line, for people and for the peer (src/engines/line/contract.ts).

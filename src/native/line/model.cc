@@ -13,8 +13,10 @@ constexpr double kSlowestPacketUs = 100'000;
 constexpr double kLeastBufferUs = 6000;
 // The findings about a buffer fade in this time, because the line may change and a loss may have had another cause.
 constexpr double kBufferHoldsUs = 60e6;
-// Times the swing above that of a line that changes about once a second: about 0.3 s on a mobile line in motion.
-constexpr double kReserveUs = 2.5e6, kCalmSwing = 0.1;
+// The queue that the window keeps on a line that jumps.
+constexpr int64_t kJumpyQueueUs = 45'000;
+// A mobile line can hold back acknowledgements for a second. After a long queue, silence more likely means that the data waits.
+constexpr int64_t kMaxSilenceUs = 1'300'000, kMaxQueueBeforeSilenceUs = 200'000, kSilenceStepUs = 20'000;
 // The window follows a growing queue on the way back by a tenth of the time that passes.
 constexpr int64_t kBackSlope = 10;
 // Reports in a row that show a queue before it counts. One late packet may have waited in a busy host (steady-flow.test.ts).
@@ -194,10 +196,19 @@ Allowance Model::Allow(int64_t now_us) const {
   // When both directions slow down at once, each end would otherwise widen its window by the queue that the other one builds.
   const int64_t back = delay_.queue() > Target() ? std::min(delay_.back(), lasting_back_ + Target()) : delay_.back();
   const int64_t holds = delay_.base() + back + Target() * 3 / 2 + 10'000;
-  // A line that jumps also holds back acknowledgements, and then needs data to go on with.
-  const double reserve = usual_.mean() * std::max(usual_.swing() - kCalmSwing, 0.0) * kReserveUs;
-  const double window = (std::max(rate, usual_.After(rate_)) * Real(holds) + reserve) * sent_per_arrived;
+  const double steady = std::max(rate, usual_.After(rate_)) * Real(holds);
+  // On a line that jumps, a report of a long queue is too old to set the rate, so the window steers.
+  const double sustained = delay_.queue() < Aim() ? std::max(rate, expected) : std::min(rate_, usual_.mean());
+  const int64_t silence =
+      delay_.queue() < kMaxQueueBeforeSilenceUs ? std::clamp<int64_t>(now_us - reported_at_, 0, kMaxSilenceUs) : 0;
+  const double jumpy = sustained * Real(delay_.base() + back + kJumpyQueueUs) + usual_.After(rate_) * Real(silence);
+  // Other users would take the line from so narrow a window.
+  const double window = (steady + (rivals_.Floor(now_us) > 0 ? 0 : usual_.Jumps()) * (jumpy - steady)) * sent_per_arrived;
   allowance.window = static_cast<uint64_t>(std::max(window, kLeastWindow));
+  if (usual_.Jumps() > 0 && now_us - reported_at_ < kMaxSilenceUs)
+    allowance.until = std::min(allowance.until, now_us + kSilenceStepUs);
+  if (!rivals_.Pauses(now_us))
+    allowance.pace = std::max(std::min(usual_.Jumps() * usual_.After(rate_), ceiling_.Rate()) / rate, 1.0);
   allowance.rate = (rivals_.Pauses(now_us) ? rivals_.paused_rate() : rate) * sent_per_arrived;
   return allowance;
 }

@@ -27,6 +27,8 @@ class Usual {
   double mean() const { return mean_; }
   // From 0 on a steady line to 1.
   double swing() const { return swing_; }
+  // From 0 on a line that changes about once a second, to 1 on a mobile line in motion.
+  double Jumps() const { return std::clamp(15 * (swing_ - 0.1), 0.0, 1.0); }
 
  private:
   static constexpr int64_t kLongestStepUs = 100'000;

@@ -110,13 +110,13 @@ export const RULES: Readonly<Record<string, Rule>> = {
     line: 'seed=47 down=6 rtt=91 queue=100 seconds=25 downCapacity=902:1,900:0,30:.1,217:1',
     keeps: ['use', '>', 0.727],
   },
-  'a line that jumps gets a wider window': {
-    code: ['model.cc', '0.0) * kReserveUs', '0.0) * 0'],
+  'a line that jumps gets data while its way back pauses': {
+    code: ['model.cc', 'usual_.After(rate_) * Real(silence)', '0 * Real(silence)'],
     line: 'seed=38 down=8 rtt=78 queue=800 seconds=25 downCapacity=106:2.0,400:1.6,384:0.7,383:2.3,284:0.7,115:2.3,293:0.9,488:0,253:2.2,276:0.6 upCapacity=2438:1,697:0,100:1',
     keeps: ['use', '>', 0.712],
   },
   'a line that changes slowly keeps a narrow window': {
-    code: ['model.cc', 'usual_.swing() - kCalmSwing', 'usual_.swing()'],
+    code: ['usual.h', 'swing_ - 0.1', 'swing_'],
     line: 'seed=1 down=40 up=10 rtt=60 jitter=10 loss=0.1 queue=250 flows=8 seconds=17 steps=2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
     keeps: ['delay', '<', 280],
   },
