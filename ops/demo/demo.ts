@@ -1,19 +1,21 @@
 /**
- * `npm run demo`: two agents form a cluster and carry a TCP connection from a client to a server, in network namespaces
- * that are removed at the end.
+ * `npm run demo`: connects three offices, in network namespaces that are removed at the end.
  *
  *   npm run demo -- --keep     leaves the lab standing and says how to enter it and open its console
  *
  * The first step that fails ends the demo with exit code 1, after the agents' last words and the cleaning up.
  */
 
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { shellWord } from '../../cli/output/shell-word.ts';
 import { arcticCommand, operatorEnvironment } from '../lab/agent.ts';
 import { publishArguments, publishConsole } from '../lab/console-address.ts';
 import { createLab, type Lab, ROOT } from '../lab/lab.ts';
 import { keptLabs } from '../lab/namespaces.ts';
-import { arcticJson, type DemoState, longLink } from './scene.ts';
+import { arcticJson, type DemoState, directoriesOf, LINES, longLink, OFFICES } from './scene.ts';
 import { STEPS } from './steps.ts';
 
 const LOG_TAIL = 25;
@@ -26,38 +28,33 @@ function seconds(since: number): string {
   return `${((performance.now() - since) / 1000).toFixed(1)} s`;
 }
 
-function quote(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-}
-
 function explainKept(lab: Lab): void {
   say('The lab stands. To enter a host:');
-  for (const { name, namespace } of lab.hosts) say(`  ${name.padEnd(7)} ip netns exec ${namespace} bash`);
-  const entry = lab.host('entry');
-  const configuration = `XDG_CONFIG_HOME=${operatorEnvironment(entry)['XDG_CONFIG_HOME']}`;
-  const command = arcticCommand().map(quote).join(' ');
-  say('As an operator on the entry:');
-  say(`  ip netns exec ${entry.namespace} env ${configuration} ${command} services list`);
+  for (const { name, namespace } of lab.hosts) say(`  ${name.padEnd(8)} ip netns exec ${namespace} bash`);
+  const hq = lab.host('hq');
+  const configuration = `XDG_CONFIG_HOME=${operatorEnvironment(hq)['XDG_CONFIG_HOME']}`;
+  const command = arcticCommand().map(shellWord).join(' ');
+  say('As an operator at the head office:');
+  say(`  ip netns exec ${hq.namespace} env ${configuration} ${command} status`);
   say(`Logs and data: ${lab.directory}`);
-  say(`To remove it:  cd ${quote(ROOT)} && node --import=tsx ops/lab/remove.ts ${lab.prefix}`);
+  say(`To remove it:  cd ${shellWord(ROOT)} && node --import=tsx ops/lab/remove.ts ${lab.prefix}`);
 }
 
 async function explainConsole(lab: Lab): Promise<void> {
-  const agent = lab.agents.find(({ host }) => host.name === 'entry');
-  if (agent === undefined) return;
+  const agent = { client: () => lab.http('hq', '127.0.0.1', 8080) };
   const argv = [
     'credentials',
     'create',
     '--name',
     'console',
     '--scopes',
-    'peers.read,services.read,credentials.read',
+    'peers.read,services.read,history.read',
   ];
-  const { client_id, client_secret } = await arcticJson<Record<string, string>>(lab, 'entry', ...argv);
+  const { client_id, client_secret } = await arcticJson<Record<string, string>>(lab, 'hq', ...argv);
   // Without root this process has a loopback of its own, which no browser reaches.
   if (process.env['ARCTIC_UNPRIVILEGED'] === '1')
     say(
-      `For the console's address, run in another terminal: node ${(await publishArguments(agent)).map(quote).join(' ')}`,
+      `For the console's address, run in another terminal: node ${(await publishArguments(agent)).map(shellWord).join(' ')}`,
     );
   else say(`The console:   ${(await publishConsole(agent)).url}`);
   say(`  Client ID      ${client_id}`);
@@ -77,11 +74,11 @@ async function holdUntilSignal(): Promise<void> {
 }
 
 function lastWords(lab: Lab): void {
-  for (const agent of lab.agents) {
-    say(
-      `\nThe last lines of the agent on ${agent.host.name} (${agent.process.running ? 'running' : 'ended'}):`,
-    );
-    for (const line of agent.process.output().trimEnd().split('\n').slice(-LOG_TAIL)) say(`  ${line}`);
+  for (const host of OFFICES) {
+    const log = join(directoriesOf(lab, host).DATA_DIR, 'agent.log');
+    if (!existsSync(log)) continue;
+    say(`\nThe last lines of the agent on ${host}:`);
+    for (const line of readFileSync(log, 'utf8').trimEnd().split('\n').slice(-LOG_TAIL)) say(`  ${line}`);
   }
 }
 
@@ -113,19 +110,14 @@ async function main(): Promise<void> {
   for (const { prefix } of keptLabs())
     say(`Note: an earlier lab, ${prefix}, still stands; node --import=tsx ops/lab/remove.ts ${prefix}`);
 
-  say('Arctic: client -- entry == exit -- server, each a network namespace of its own.');
+  say('Arctic: the head office hq, and the branches paris and rome. Each host is a network namespace.');
   const link = longLink();
-  const lab = await createLab(link === undefined ? {} : { link });
-  const state: DemoState = {
-    lab,
-    link,
-    directRate: 0,
-    before: 0,
-    peerIds: {},
-    serviceId: '',
-    routeId: '',
-    sha256: '',
-  };
+  const lab = await createLab({
+    agents: OFFICES,
+    uplinks: { paris: LINES.map(() => 'wire') },
+    ...(link && { link }),
+  });
+  const state: DemoState = { lab, link, directRate: 0, sha256: '' };
   let result: Awaited<ReturnType<typeof showAll>>;
   try {
     result = await showAll(state);

@@ -3,15 +3,21 @@ import { createHash } from 'node:crypto';
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { shellWord } from '../../cli/output/shell-word.ts';
+import { operatorEnvironment } from '../lab/agent.ts';
 import type { Lab, LinkOptions } from '../lab/lab.ts';
+import { providerDevice } from '../lab/topology.ts';
 
 export const FILE_BYTES = 20 * 1024 * 1024;
 /** What is fetched without Arctic: 20 MiB would take most of a minute over the link below. */
 export const SAMPLE_BYTES = 1024 * 1024;
 export const PORT = 8000;
-export const SERVER_NETWORK = '10.91.3.0/24';
-/** Nobody's: traffic to the server matches no route while it stands there (RFC 5737). */
-export const ELSEWHERE = '192.0.2.0/24';
+/** The port that the demo denies. */
+export const TELNET = 23;
+/** The client is in paris, and the server at the head office. */
+export const OFFICES = ['paris', 'hq', 'rome'] as const;
+export const LINES = ['wan0', 'wan1'] as const;
+export type Line = (typeof LINES)[number];
 
 /** Such as between two continents: 100 ms there and back, one packet in a hundred lost. */
 const LONG_LINK: LinkOptions = { rateMbit: 100, delayMs: 50, lossPercent: 1, queueMs: 50 };
@@ -31,11 +37,6 @@ export interface DemoState {
   readonly link: LinkOptions | undefined;
   /** Megabits a second without Arctic. */
   directRate: number;
-  /** Position in the entry's log before its route was changed. */
-  before: number;
-  peerIds: Record<string, string>;
-  serviceId: string;
-  routeId: string;
   sha256: string;
 }
 
@@ -67,8 +68,32 @@ export async function until(what: string, probe: () => Promise<boolean>, limit =
   }
 }
 
+/** Keeps a gateway's files in the lab's directory. */
+export function directoriesOf(lab: Lab, host: string): { DATA_DIR: string; CONFIG_DIR: string } {
+  const { directory } = lab.host(host);
+  return { DATA_DIR: join(directory, 'data'), CONFIG_DIR: join(directory, 'config') };
+}
+
 export async function arctic(lab: Lab, host: string, ...argv: readonly string[]): Promise<string> {
-  return (await lab.cli(host, argv)).stdout;
+  const env = { ...operatorEnvironment(lab.host(host)), ...directoriesOf(lab, host) };
+  return (await lab.cli(host, argv, { env, timeout: 120_000 })).stdout;
+}
+
+/** Runs a command, and returns it with its output as a terminal shows them. */
+export async function typed(lab: Lab, host: string, ...argv: readonly string[]): Promise<string[]> {
+  const output = await arctic(lab, host, ...argv);
+  return [`${host}# arctic ${argv.map(shellWord).join(' ')}`, ...output.trimEnd().split('\n')];
+}
+
+/** Drops every packet on these uplinks of paris, until the returned function is called. */
+export async function cutLines(lab: Lab, lines: readonly Line[]): Promise<() => Promise<unknown>> {
+  const devices = lines.map((line) => providerDevice(0, LINES.indexOf(line))).join();
+  const rules = `iifname { ${devices} } drop; oifname { ${devices} } drop;`;
+  await lab.exec('core', [
+    'nft',
+    `table inet cut { chain lines { type filter hook forward priority 0; ${rules} }; }`,
+  ]);
+  return () => lab.exec('core', ['nft', 'delete table inet cut']);
 }
 
 export async function arcticJson<T>(lab: Lab, host: string, ...argv: readonly string[]): Promise<T> {
@@ -134,13 +159,6 @@ export function describe(fetched: Fetched): string {
   return `${size} MiB in ${fetched.seconds.toFixed(2)} s (${rateOf(fetched).toFixed(1)} Mbit/s), the server saw ${fetched.seenFrom}`;
 }
 
-/** The exit's address towards the server: what the server sees of an accelerated connection. */
-export function exitAddress(lab: Lab): string {
-  const found = lab.host('exit').interfaces.find(({ name }) => name === 'lan0');
-  if (found === undefined) throw new Error('the exit has no interface lan0');
-  return found.ipv4;
-}
-
 /** Bytes that an agent's TCP engine says it has carried, from its Prometheus counters. */
 export async function engineBytes(lab: Lab, host: string): Promise<number> {
   const { stdout } = await lab.exec(host, [
@@ -156,30 +174,4 @@ export async function engineBytes(lab: Lab, host: string): Promise<number> {
     .filter((line) => /^arctic_tproxy_(received|sent)_bytes_total\{/.test(line));
   expect(samples.length > 0, `the agent on ${host} exports no byte counter of its TCP engine`);
   return samples.reduce((sum, line) => sum + Number(line.split(' ').at(-1)), 0);
-}
-
-export type ReconcilerStatus = Readonly<
-  Record<string, { readonly state: string; readonly reason?: string | null }>
->;
-
-export async function statusOf(state: DemoState, host: string): Promise<ReconcilerStatus> {
-  const service = await arcticJson<{ status: ReconcilerStatus }>(
-    state.lab,
-    host,
-    'services',
-    'get',
-    state.serviceId,
-  );
-  return service.status;
-}
-
-/** Position of the newest event in the entry's log. */
-export async function headOf(lab: Lab): Promise<number> {
-  const events = await arcticJson<{ position: number }[]>(lab, 'entry', 'events', 'list');
-  return Math.max(...events.map(({ position }) => position));
-}
-
-export async function kernelMentions(lab: Lab, prefix: string): Promise<boolean> {
-  const { stdout } = await lab.exec('entry', ['nft', 'list', 'table', 'inet', 'arctic']);
-  return stdout.includes(prefix.replace(/\/\d+$/, ''));
 }

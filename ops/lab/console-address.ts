@@ -5,13 +5,15 @@ import { fileURLToPath } from 'node:url';
 import type { LabAgent } from './agent.ts';
 
 /** The arguments of the `node` that does it. */
-export const publishArguments = async (agent: LabAgent): Promise<readonly string[]> => [
+export const publishArguments = async (agent: Pick<LabAgent, 'client'>): Promise<readonly string[]> => [
   fileURLToPath(new URL('./publish.mjs', import.meta.url)),
   (await agent.client()).socketPath,
 ];
 
 /** The address lasts until `close`, or as long as the lab: also one that is kept after this process ends. */
-export async function publishConsole(agent: LabAgent): Promise<{ readonly url: string; close(): void }> {
+export async function publishConsole(
+  agent: Pick<LabAgent, 'client'>,
+): Promise<{ readonly url: string; close(): void }> {
   const child = spawn(process.execPath, await publishArguments(agent), {
     detached: true,
     stdio: ['ignore', 'pipe', 'ignore'],
