@@ -357,7 +357,7 @@ export const PEER_CONDITIONS: readonly Condition[] = [
           steps: [
             step(
               'No action is needed, because configuration changes and CLI requests still reach these peers. ' +
-                'Traffic to them must pass through a hub, as it does between connected sites. See nat.md in the manual.',
+                'Traffic to them must pass through a hub, as it does between connected sites. See one-way.md in the manual.',
             ),
           ],
         },

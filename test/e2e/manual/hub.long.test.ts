@@ -1,4 +1,4 @@
-/** "Connect two sites behind NAT" of nat.md, word for word. The address that the server sees shows which way a connection took. */
+/** "Connect two sites behind NAT" of one-way.md, word for word. The address that the server sees shows which way a connection took. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createLab, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
@@ -19,18 +19,20 @@ t.test('two sites behind NAT connect through a hub', { timeout: 500_000 }, async
   const { run } = await bootMachines(lab, {});
   lab.spawn('server', [process.execPath, '-e', SERVER]);
   const seenAs = async () => (await run('client', 'curl -sm 3 http://10.91.3.2/', { check: false })).stdout;
-  const page = blocksOf('nat.md', 'Connect two sites behind NAT');
+  const page = blocksOf('one-way.md', 'Connect two sites behind NAT');
 
-  await run('core', page.take('arctic setup'), { timeout: 300_000 });
+  await run('hub', 'arctic setup --unattended');
+  for (const site of ['east', 'west'])
+    await run(site, 'ssh hub arctic peers invite --role limited | arctic setup --unattended --join-file - --no-service');
   t.equal(await seenAs(), '', 'the sites cannot reach each other');
 
-  await run('hub', page.take('services create', { '10.3.0.0/24': SERVER_NETWORK.ipv4 }));
+  const places = { '10.3.0.0/24': SERVER_NETWORK.ipv4, '10.3.0.9': '10.91.3.2' };
+  const { stdout } = await run('hub', page.take('services create', places));
   await eventually(
     'the server sees west',
     async () => (await seenAs().finally(() => sleep(500))) === '10.91.3.1',
     90_000,
   );
-  const { stdout } = await run('east', page.take('arctic which', { '10.3.0.9': '10.91.3.2' }));
   t.match(stdout, /east-hub.*hub-west/s);
   t.strictSame(page.commands(), []);
 });

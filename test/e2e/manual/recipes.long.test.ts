@@ -50,7 +50,7 @@ const credentialIn = ({ stdout, stderr }: { stdout: string; stderr: string }) =>
 });
 
 t.test('one-way.md', LIMIT, async (t) => {
-  const page = blocksOf('one-way.md');
+  const page = blocksOf('one-way.md', 'Set up two hosts');
   const commands = (block: string) =>
     [...block.matchAll(/^\w+[#$] ((?:.*\\\n)*.*)/gm)].map(([, line = '']) => line);
 

@@ -6,7 +6,7 @@ import { ROOT } from '../../../ops/lab/lab.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { sourceSeen, startSourceEcho } from '../scenes/source-echo.ts';
 
-const PAGE = readFileSync(join(ROOT, 'ops/docs/nat.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'ops/docs/one-way.md'), 'utf8');
 const [rules = ''] = /^table ip site_alias .*?^}$/ms.exec(PAGE) ?? [];
 const [route = ''] = /^ip route add .*/m.exec(PAGE) ?? [];
 const [, alias] = /--service web .*--dest-cidr (\S+)/.exec(PAGE) ?? [];
