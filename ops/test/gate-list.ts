@@ -36,6 +36,7 @@ export const GATE_LIST: readonly string[] = [
     'tunnel-threads.long',
     'uplinks-downgrade.long',
   ),
+  ...files('e2e/manual', 'files.long', 'sites.long'),
   ...files('e2e/cluster', 'every-step.long'),
   ...files('simulation/cluster', 'found.long'),
   ...files('fault', 'crash-points', 'bit-flips'),

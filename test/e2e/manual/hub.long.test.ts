@@ -23,7 +23,10 @@ t.test('two sites behind NAT connect through a hub', { timeout: 500_000 }, async
 
   await run('hub', 'arctic setup --unattended');
   for (const site of ['east', 'west'])
-    await run(site, 'ssh hub arctic peers invite --role limited | arctic setup --unattended --join-file - --no-service');
+    await run(
+      site,
+      'ssh hub arctic peers invite --role limited | arctic setup --unattended --join-file - --no-service',
+    );
   t.equal(await seenAs(), '', 'the sites cannot reach each other');
 
   const places = { '10.3.0.0/24': SERVER_NETWORK.ipv4, '10.3.0.9': '10.91.3.2' };

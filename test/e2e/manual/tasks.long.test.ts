@@ -1,4 +1,4 @@
-/** Every command of the pages about daily tasks runs, in the order of its page, on a cluster of three. */
+/** Every command of the pages about one-way services runs, in the order of its page, on a cluster of three. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { createLab, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
@@ -44,11 +44,18 @@ async function follow(
 t.test('services.md', LIMIT, async (t) => {
   for (const name of ['erp', 'backup'])
     await run('sydney', `arctic services create --name ${name} --target-peer london`);
-  await follow(blocksOf('services.md').lines(), {
-    'test web': 'test web --seconds 1 --megabytes 4',
-    'sydney-london': 'web',
-    '10.1.0.5/24': '10.91.1.5/24',
-  });
+  // sites.long.test.ts runs the commands for connected sites.
+  await follow(
+    blocksOf('services.md')
+      .lines()
+      .filter((line) => !line.includes(' calls-')),
+    {
+      'rome,oslo': 'paris',
+      'test web': 'test web --seconds 1 --megabytes 4',
+      'sydney-london': 'web',
+      '10.1.0.5/24': '10.91.1.5/24',
+    },
+  );
   t.match(await shown('services get web'), {
     bandwidth_limit_mbps: 50,
     route_count: 2,
@@ -61,25 +68,18 @@ t.test('services.md', LIMIT, async (t) => {
   await serverSees(EXIT);
   await run(
     'sydney',
-    'arctic services delete internet --yes; arctic services delete erp --yes; arctic services update web --no-requires-interface --desired-ipv4 ""',
+    'arctic services delete internet --yes; arctic services delete erp --yes; arctic services delete backup --yes; arctic services update web --no-requires-interface --desired-ipv4 ""',
   );
 });
 
 t.test('reject.md', LIMIT, async (t) => {
-  await follow(blocksOf('reject.md').lines().slice(0, -1));
+  await follow(blocksOf('reject.md', 'Protect a one-way service').lines());
   const hasGuard = async () => (await run('sydney', 'nft list tables')).stdout.includes('arctic_guard');
   await eventually('the guard is loaded', hasGuard);
-  await follow(blocksOf('reject.md').lines().slice(-1));
-  t.notOk(await hasGuard(), 'the last command lifts the guard');
+  await follow(blocksOf('reject.md', 'How the guard works').lines());
+  t.notOk(await hasGuard(), 'the command lifts the guard');
   await run('sydney', 'systemctl start arctic');
   await serverSees(EXIT);
-});
-
-t.test('failover.md', LIMIT, async (t) => {
-  await follow(blocksOf('failover.md').lines(), { 'rome,oslo': 'paris', wan1: 'wan0' });
-  t.match(await shown('peers get paris'), { uplinks: ['wan0'], standby_uplinks: ['lte0'] });
-  t.match(await shown('services get backup'), { on_failure: 'reject' });
-  await run('sydney', 'arctic services delete backup --yes');
 });
 
 t.test('history.md', LIMIT, async (t) => {
@@ -98,9 +98,6 @@ t.test('history.md', LIMIT, async (t) => {
 
 t.test('compose.md', LIMIT, async (t) => {
   const page = blocksOf('compose.md');
-  await run('sydney', 'cat >example.yaml; arctic compose validate example.yaml', {
-    input: page.take('version: v1'),
-  });
   await follow(page.lines(), { '10:56': 'now' });
   t.match(await shown('compose diff'), { effect: { complete: true } });
 });
@@ -113,14 +110,7 @@ t.test('client-addresses.md', LIMIT, async (t) => {
   await t.resolves(serverSees(CLIENT));
 });
 
-t.test('the branch of access.md', LIMIT, async (t) => {
-  const { id } = await shown('peers get paris');
-  await run('sydney', 'arctic services create --name till --source-peer paris --target-peer london');
-  await follow(
-    ['Limit a branch', 'Lock a service'].flatMap((section) => blocksOf('access.md', section).lines()),
-  );
+t.test('a limited entry of one-way.md', LIMIT, async (t) => {
+  await follow(blocksOf('one-way.md', 'Limit an entry').lines());
   t.match(await shown('peers get paris'), { role: 'limited' });
-  t.match(await shown('services get till'), { locked: true });
-  await follow(blocksOf('access.md', 'Remove a stolen host').lines(), { PEER_ID: id, SERVICE: 'till' });
-  t.match(await shown(`peers get ${id}`), { state: 'removed' });
 });
