@@ -224,6 +224,12 @@ export function* exposuresOf(
   const isBlocked = ({ box }: Region): boolean =>
     blockOf(fold, log.origin, flowsOf(box).dest_cidr) !== undefined;
 
+  /** A network that this gateway's site has taken over needs no route. */
+  function isOwn({ box }: Region): boolean {
+    const { site_id, client_networks = [] } = fold.peers.get(log.origin) ?? {};
+    return site_id !== undefined && client_networks.some((one) => one === flowsOf(box).dest_cidr);
+  }
+
   /** One period for the flows that a gateway blocks, and one for the others. */
   function open(
     { service_id, on_failure }: Pick<Period, 'service_id' | 'on_failure'>,
@@ -261,7 +267,8 @@ export function* exposuresOf(
       const left: Part[] = [];
       for (const part of parts.get(key) ?? []) {
         const regions: Region[] = [];
-        for (const region of part.regions) regions.push(...(yield* unclaimed(table, region)));
+        for (const region of part.regions)
+          if (!isOwn(region)) regions.push(...(yield* unclaimed(table, region)));
         part.regions = regions;
         if (regions.length > 0) left.push(part);
         else if (--part.exposure.open === 0) part.exposure.until = time;
@@ -275,7 +282,7 @@ export function* exposuresOf(
     const found: Parameters<Observer>[0][] = [];
     const gained: Region[] = [];
     yield* effectOf(before, after, new Map(), LIMITS, (one) => {
-      if (one.kind === 'unencrypted') found.push(one);
+      if (one.kind === 'unencrypted' && !isOwn(one.region)) found.push(one);
       if (one.kind === 'carried' && namedAtOf(one.region) === from) gained.push(one.region);
     });
     const lost: typeof found = [];

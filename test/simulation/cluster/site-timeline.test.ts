@@ -22,6 +22,11 @@ t.test('the timeline tells what each command did to the sites', (t) =>
       'sites update rome --add-networks 10.91.30.0/24 --reason CHG-101_a_voice_VLAN_for_the_phones_on_the_second_floor',
       'sites update london --take-networks 10.91.30.0/24 --add-local-networks 10.91.99.0/24 --yes',
     );
+    t.notMatch(
+      (await run('hq', 'history')).stdout,
+      'plaintext',
+      'a site does not lose a network that it takes',
+    );
     const opening = (await run('hq', `replay --diff-with ${connected}`)).stdout.split('\n\n')[0];
     t.match(opening, /^\S+\n.* site rome: \+10.91.30.0\/24 -- .*\n.* site rome: -10.91.30.0\/24; .*$/);
     t.match((await run('hq', `history --since ${connected} --actor hq`)).stdout, opening);
