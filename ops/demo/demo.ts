@@ -41,7 +41,7 @@ function explainKept(lab: Lab): void {
 }
 
 async function explainConsole(lab: Lab): Promise<void> {
-  const agent = { client: () => lab.http('hq', '127.0.0.1', 8080) };
+  const agent = { client: () => lab.http('hq', '127.0.0.1', 8080, true) };
   const argv = [
     'credentials',
     'create',
@@ -56,7 +56,7 @@ async function explainConsole(lab: Lab): Promise<void> {
     say(
       `For the console's address, run in another terminal: node ${(await publishArguments(agent)).map(shellWord).join(' ')}`,
     );
-  else say(`The console:   ${(await publishConsole(agent)).url}`);
+  else say(`The console:   ${(await publishConsole(agent)).url} (its certificate is self-signed)`);
   say(`  Client ID      ${client_id}`);
   say(`  Client secret  ${client_secret}`);
 }

@@ -167,7 +167,9 @@ export async function engineBytes(lab: Lab, host: string): Promise<number> {
     '--fail',
     '--max-time',
     '5',
-    'http://127.0.0.1:8080/metrics',
+    '--cacert',
+    join(directoriesOf(lab, host).CONFIG_DIR, 'api.crt'),
+    'https://localhost:8080/metrics',
   ]);
   const samples = stdout
     .split('\n')

@@ -87,17 +87,7 @@ const connect: Step = {
   proves: 'one command at each office connects all of them, without a server or an account.',
   async run({ lab }) {
     const setUp = async (host: string, ...flags: readonly string[]): Promise<readonly string[]> => {
-      const output = await arctic(
-        lab,
-        host,
-        'setup',
-        '--unattended',
-        '--no-unit',
-        '--no-tls',
-        '--name',
-        host,
-        ...flags,
-      );
+      const output = await arctic(lab, host, 'setup', '--unattended', '--no-unit', '--name', host, ...flags);
       const shown = flags.join(' ').replace(/sec_\S+/, 'TOKEN');
       return [
         `${host}# arctic setup --unattended ${shown}`,

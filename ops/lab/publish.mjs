@@ -9,5 +9,6 @@ const [path] = process.argv.slice(2);
 const server = createServer({ noDelay: true }, (near) =>
   pipeline(near, createConnection(path), near, () => {}),
 );
-server.listen(0, '127.0.0.1', () => console.log(`http://127.0.0.1:${server.address().port}/console`));
+const scheme = path.endsWith('.https') ? 'https' : 'http';
+server.listen(0, '127.0.0.1', () => console.log(`${scheme}://127.0.0.1:${server.address().port}/console`));
 setInterval(() => existsSync(path) || process.exit(), 1_000);

@@ -116,7 +116,7 @@ export const PROGRAMS_OF_MODE = {
     'gpg',
     'chromium',
   ],
-  demo: [...COMPILER, ...LAB],
+  demo: [...COMPILER, ...LAB, 'openssl'],
 };
 
 /** Programs of a mode that this host lacks. */
