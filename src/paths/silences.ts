@@ -37,8 +37,9 @@ export function nextHearing(
   { peerId: entity, heardAgoMs, tunnel, tcpFails }: Contact,
   now: number,
 ): { readonly hearing: Hearing | undefined; readonly event?: AnyNewEvent } {
-  const heardAt = now - (heardAgoMs ?? Number.POSITIVE_INFINITY);
+  // Keep this test first. Node 20's optimizer compiles the other order into a segmentation fault (silence-watch.test.ts).
   if (before === undefined && heardAgoMs === null) return { hearing: undefined };
+  const heardAt = now - (heardAgoMs ?? Number.POSITIVE_INFINITY);
   const ages = (hearing: Hearing) => ({
     heard_ago_ms: Math.round(now - hearing.heardAt),
     noticed_ago_ms: Math.round(now - (hearing.noticedAt ?? now)),
@@ -82,9 +83,7 @@ export function createSilenceWatch({ clock, contacts, record }: SilenceWatchDeps
     const gone = [...before].flatMap(([peerId, { isRecorded }]): Contact | [] =>
       isRecorded && !listed.has(peerId) ? { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } : [],
     );
-    // Node 20's optimized code has crashed in this loop on a hub with hundreds of peers that were never heard.
-    const heard = present.filter(({ peerId, heardAgoMs }) => heardAgoMs !== null || before.has(peerId));
-    const events = [...heard, ...gone].flatMap((contact) => {
+    const events = [...present, ...gone].flatMap((contact) => {
       const { hearing, event } = nextHearing(before.get(contact.peerId), contact, now);
       if (hearing !== undefined && listed.has(contact.peerId)) hearings.set(contact.peerId, hearing);
       return event ?? [];
