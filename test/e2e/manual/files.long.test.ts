@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { ROOT } from '../../../ops/lab/lab.ts';
+import { IN_NEW_NETWORK } from '../../../ops/lab/sysctl-baseline.ts';
 import { unpackDaemon, unpackPrometheus } from '../clients/programs.ts';
 
 t.setTimeout(900_000);
@@ -116,7 +117,7 @@ function load(language, text) {
   const [content, script] = LOADERS[language](text);
   const file = join(directory, `file.${language}`);
   writeFileSync(file, content, { mode: 0o644 });
-  return spawnSync('unshare', ['--net', 'sh', '-ec', script, 'sh', file], {
+  return spawnSync(IN_NEW_NETWORK[0], [...IN_NEW_NETWORK.slice(1), 'sh', '-ec', script, 'sh', file], {
     cwd: directory,
     encoding: 'utf8',
   });
