@@ -7,6 +7,7 @@ import type { Moment } from '../../events/time/moment.ts';
 import type { Period } from '../../events/time/period.ts';
 import { namedExits } from '../desired/relevant.ts';
 import { type ExitUse, passedBack } from '../verdict/hubs.ts';
+import { withSitesOf } from '../verdict/onward-sites.ts';
 import { type Transit, type TransitQuestion, transitsOf } from '../verdict/transit.ts';
 import type { ServiceView, Views } from '../views.ts';
 import { pointOf } from './episodes.ts';
@@ -55,23 +56,36 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
       }),
     );
 
-  /** The transits at each of these positions. One fold passes them in order. */
-  async function transitsAt(positions: readonly Position[]) {
+  /**
+   * The transits at each of these positions. One fold passes them in order.
+   * @param onwardAt the only onward services that matter at each position
+   */
+  async function transitsAt(
+    positions: readonly Position[],
+    onwardAt?: ReadonlyMap<Position, readonly string[]>,
+  ) {
     const found = new Map<Position, readonly Transit[]>();
+    const sorted = [...new Set(positions)].sort((a, b) => a - b);
     let past: Past | undefined;
     let last = { key: '', transits: [] as readonly Transit[] };
     /** Neither the state nor the host's networks change up to this position. */
     let sameUntil = -1;
-    for (const position of [...new Set(positions)].sort((a, b) => a - b)) {
+    for (const position of sorted) {
       if (position >= log.head) last = { key: '', transits: await transitsIn(views, networksAt(log)) };
       else if (position > sameUntil) {
         past = await foldAt(history, { position }, { from: past });
         const networks = networksAt(log, { position });
-        const key = JSON.stringify([past.events, networks]);
-        if (key !== last.key) last = { key, transits: await transitsIn(past.fold, networks) };
         const [[change] = []] = log.pages({ stream: 'config', after: position, limit: 1 });
         const unchanged = (change ? change.position - 1 : log.head) as Position;
         sameUntil = sameNetworksUntil(log, position, unchanged, networks !== undefined);
+        const alike = sorted.filter((one) => one === position || (one > position && one <= sameUntil));
+        const onward = onwardAt && new Set(alike.flatMap((one) => onwardAt.get(one) ?? []));
+        const key = JSON.stringify([past.events, networks, onward && [...onward]]);
+        if (key !== last.key)
+          last = {
+            key,
+            transits: await transitsIn(onward ? withSitesOf(past.fold, onward) : past.fold, networks),
+          };
       }
       found.set(position, last.transits);
     }
@@ -108,8 +122,17 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
     ),
   );
   const within = (time: string | null): Position => places.get(time) ?? end;
+  const edges = periods.flatMap(({ service_id, from, until }) =>
+    [from, until].map((time) => ({ service_id, position: within(time) })),
+  );
+  const onwardAt = new Map(
+    [...groupBy(edges, ({ position }) => position)].map(([at, own]) => [
+      at,
+      own.map((one) => one.service_id),
+    ]),
+  );
   const during = isRange
-    ? await transitsAt(periods.flatMap((one) => [within(one.from), within(one.until)]))
+    ? await transitsAt([...onwardAt.keys()], question.traffic ? undefined : onwardAt)
     : atEnds;
   const onward = new Map(
     [...new Set(during.values())].map((all) => [
