@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { type AuditFilter, isWhole } from '../../events/audit/format.ts';
 import { checkReport } from '../../events/audit/report-check.ts';
 import { boundMs } from '../../events/audit/selection.ts';
@@ -173,6 +174,9 @@ export const verifyExport: Run = async (context, input) => {
     );
   const bundle = [...paths, against].find((path) => path !== undefined && isBundle(path));
   if (bundle !== undefined) {
+    const missing = [...paths, against ?? bundle].find((path) => path !== '-' && !existsSync(path));
+    if (missing !== undefined)
+      throw usageFailure(`cannot read ${missing}: there is no such file. Check its name.`);
     if (paths.length > 1 || ![...paths, against ?? bundle].every(isBundle))
       throw usageFailure(
         `${bundle} is a bundle and cannot be verified together with other files. Run 'arctic audit verify ${bundle}'. To check that it continues an earlier bundle, add --against EARLIER.`,
