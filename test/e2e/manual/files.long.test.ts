@@ -77,9 +77,10 @@ const LOADERS = {
     readFileSync(join(debian, 'usr/share/bird2/bird.conf')) + text,
     `${debian}/usr/sbin/bird -p -c $1`,
   ],
+  // It ends its process group, also after a good file, so its complaints count.
   keepalived: (text) => [
     text,
-    `ip link add eth0 type veth; ${debian}/usr/sbin/keepalived --config-test -f $1`,
+    `ip link add eth0 type veth; ! setsid -w ${debian}/usr/sbin/keepalived --config-test -f $1 2>&1 | grep .`,
   ],
   logrotate: (text) => [text, `! ${debian}/usr/sbin/logrotate -d -s /dev/null $1 2>&1 | grep error`],
   nft: (text) => [
@@ -142,7 +143,7 @@ t.test('every file names its language', async (t) => {
 });
 
 for (const { page, language, text } of blocks.filter(({ language }) => !NO_FILES.includes(language)))
-  t.test(`${page}: ${text.split('\n')[0]}`, { timeout: 300_000 }, async (t) => {
+  t.test(`${page}: ${text.split('\n')[0].replace(/ \{$/, '')}`, { timeout: 300_000 }, async (t) => {
     const { status, stdout, stderr } = load(language, text);
     t.equal(status, 0, 'it loads', { stdout, stderr });
     t.not(load(language, `${text}nonsense } {\n`).status, 0, 'and a damaged copy does not');

@@ -106,6 +106,7 @@ t.test('audit.md', LIMIT, async (t) => {
     paris: 'sydney',
   });
   t.match((await run('server', offline)).stdout, 'sydney-london');
+  await run('server', 'arctic audit export --all --until 2026-03-31 --file march.tar.gz');
   const { stdout } = await run('server', page.commands().join(''));
   t.match(stdout, /verif.*april\.csv/s);
   t.match((await run('server', 'cat all.jsonl')).stdout, 'service.created');

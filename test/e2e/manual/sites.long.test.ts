@@ -148,5 +148,5 @@ t.test('close a site, and give an auditor the report', LIMIT, async (t) => {
     `arctic cluster identity --json >identity.json\n${blocksOf('audit.md').take('--all --file')}`,
   );
   await follow('audit.md', 'Read the report');
-  t.match((await run('hq', 'cat arctic-audit/availability.csv')).stdout, /hq.*paris.*rome/s);
+  t.match((await run('hq', 'cat arctic-audit/availability.csv')).stdout, /hq.*lyon.*rome/s);
 });

@@ -132,11 +132,18 @@ const COMPOSE: readonly JsonRun[] = [
 const SITES: readonly JsonRun[] = [
   { command: 'sites create', argv: put('near', '--gateways', 'entry', '--networks', '10.91.1.0/24') },
   { command: 'sites create', argv: put('far', '--gateways', 'exit', '--networks', '10.91.3.0/24') },
+  // A second branch for the link. Without a gateway, it needs no services beyond the license's three.
+  { command: 'peers add', argv: (_, world) => [world.agent('third').address, '--name', 'third'] },
+  { command: 'sites create', argv: put('third', '--networks', '10.91.31.0/24') },
+  { command: 'peers delete', argv: put('third', '--yes') },
   { command: 'sites connect', argv: put('--dry-run') },
   { command: 'sites connect' },
   { command: 'sites update', argv: put('far', '--networks', '10.91.3.0/24,10.91.30.0/24') },
   { command: 'sites update', argv: put('far', '--remove-networks', '10.91.30.0/24') },
+  { command: 'sites link', argv: put('far', 'third') },
   { command: 'sites list' },
+  { command: 'sites unlink', argv: put('far', 'third') },
+  { command: 'sites delete', argv: put('third', '--yes') },
   { command: 'sites rename', argv: put('far', 'far') },
   { command: 'access deny', argv: put('--from', 'near', '--to', 'far', '--ports', '23') },
   { command: 'access allow', argv: put('--from', '10.91.1.9', '--to', 'far', '--ports', '23') },

@@ -46,7 +46,7 @@ async function makeCluster(t: Test, version?: string) {
 
 t.test('every command with --dry-run shows its effect and changes nothing', async (t) => {
   const { agent, run } = await makeCluster(t, 'v1.11.0');
-  for (const name of ['oslo-2', 'bergen']) agent.admit(name);
+  for (const name of ['oslo-2', 'bergen', 'bodo']) agent.admit(name);
   const upgrades = agent.views.peers.list().map(({ id }) => ({
     type: 'peer.updated',
     entity: id,
@@ -55,6 +55,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
   agent.log.append(upgrades, { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
   await run('sites create hq --gateways first --networks 10.1.0.0/24');
   await run('sites create bergen --networks 172.16.1.0/24,172.16.8.0/24');
+  await run('sites create bodo --networks 172.16.3.0/24');
   await run('sites connect');
   await run('sites update bergen --remove-networks 172.16.8.0/24');
   await run('access deny --from all --to 10.3.0.9');
@@ -77,7 +78,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'services update': ['web --on-failure direct', /unencrypted in an outage: any -> 10\.2\.0\.0\/16/],
     'services reverse': [
       'web',
-      /newly carried: 10\.2\.0\.0\/16 -> 10\.1\.0\.0\/24 at paris[\s\S]*networks of paris, bergen are unknown/,
+      /newly carried: 10\.2\.0\.0\/16 -> 10\.1\.0\.0\/24 at paris[\s\S]*networks of paris are unknown/,
     ],
     'services delete': ['web', gone],
     'access deny': [
@@ -93,6 +94,8 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'sites update': ['bergen --networks 172.16.9.0/24', closed],
     'sites delete': ['bergen', closed],
     'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
+    'sites link': ['bergen bodo', /different exit: any -> 172\.16\.3\.0\/24 at bergen/],
+    'sites unlink': ['bergen bodo', /^Effect on traffic: none/],
     'sites disconnect': ['--yes', /unencrypted: any -> 172\.16\.1\.0\/24/],
     'sites release': ['172.16.8.0/24', /unencrypted: any -> 172\.16\.8\.0\/24/],
     'peers add': ['oslo.example:8080', /^Dry run: would add oslo/],

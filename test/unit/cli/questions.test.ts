@@ -178,7 +178,7 @@ Incidents
   await t.test('an export explains its surprises', async (t) => {
     t.match(await run('audit export --file ./x.csv --since 1772355600'), {
       code: 0,
-      stderr: /is written as JSON Lines.*is empty.*write @1772355600/s,
+      stderr: /write --since @1772355600.*is written as JSON Lines.*is empty/s,
     });
     t.match(await run('audit export --file ./x.csv --format report --since 9 --until 7'), {
       code: 0,

@@ -100,7 +100,14 @@ t.test('a malformed command throws, and names its field', async (t) => {
   const relay = loadRelayAddon();
   const slot = systemCall('relayStart', relay.relayStart(1));
   t.teardown(() => relay.relayStop(slot));
-  const route = { width: 4, source: 255, destination: 8, keys: Buffer.of(10, 0, 0, 0), choices: Buffer.of() };
+  const route = {
+    width: 4,
+    source: 255,
+    destination: 8,
+    keys: Buffer.of(10, 0, 0, 0),
+    choices: Buffer.of(),
+    list: Buffer.of(),
+  };
   const rules = (change: object) => ({
     kind: 'setRules',
     settling: false,
