@@ -13,6 +13,3 @@ export const About = Type.Object(
   { additionalProperties: false },
 );
 export type About = Readonly<Static<typeof About>>;
-
-/** The subject of the one record that stands for all findings of a condition beyond the first few. */
-export const FURTHER_SUBJECTS = 'further subjects';

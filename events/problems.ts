@@ -336,3 +336,6 @@ export const OUTAGE_EVENTS = [
   ['service.unreachable', 'service.standby_only', 'service.reachable'],
   ['service.tunnel_down', 'service.tunnel_standby_only', 'service.tunnel_up'],
 ];
+
+/** The subject of the one record that stands for all findings of a condition beyond the first few. */
+export const FURTHER_SUBJECTS = 'further subjects';

@@ -1,7 +1,7 @@
 /** Finds the member at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
-import { FURTHER_SUBJECTS } from '../../events/about.ts';
+
 import { groupBy } from '../../events/group-by.ts';
-import { isAgentEnd, problemOf } from '../../events/problems.ts';
+import { FURTHER_SUBJECTS, isAgentEnd, problemOf } from '../../events/problems.ts';
 import type { Report } from './incidents.ts';
 import type { RosterIndex } from './roster.ts';
 import { spanIndex } from './span-index.ts';

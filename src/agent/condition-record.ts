@@ -2,12 +2,13 @@
  * Records the beginning and the end of each warning, each critical condition and each deviation of traffic. A condition that
  * keeps returning has its end delayed, and its returns join one episode, so the log grows at a bounded rate.
  */
-import { FURTHER_SUBJECTS } from '../../events/about.ts';
+
 import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { groupBy } from '../../events/group-by.ts';
+import { FURTHER_SUBJECTS } from '../../events/problems.ts';
 import { isDrift } from '../../events/text/deviation-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { createWallTime, MIN_STEP_MS } from '../../events/time/wall-time.ts';

@@ -1,8 +1,7 @@
 /** One fault is one incident that names its site, whichever members tell of it. */
 
 import t from 'tap';
-import { FURTHER_SUBJECTS } from '../../../events/about.ts';
-import { PROBLEMS } from '../../../events/problems.ts';
+import { FURTHER_SUBJECTS, PROBLEMS } from '../../../events/problems.ts';
 import type { Cause, Lapse } from '../../../events/time/period.ts';
 import { CAUSES } from '../../../events/time/period.ts';
 import { collect } from '../../../projections/verdict/collect.ts';
