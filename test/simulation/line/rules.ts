@@ -126,7 +126,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
     keeps: ['median', '<', 269.0],
   },
   'the window covers the queue of the way back': {
-    code: ['model.cc', '+ back +', '+ 0 * back +'],
+    code: ['model.cc', '+ back + Target()', '+ 0 * back + Target()'],
     line: 'seed=4 down=9.01 up=7.02 rtt=23 flows=1 seconds=25 queue=344 uploads=1',
     keeps: ['use', '>', 0.69],
   },
