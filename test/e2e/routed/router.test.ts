@@ -48,7 +48,9 @@ function drawScene(seed: number) {
     const to = pick(hosts.filter(({ office }) => office !== from.office));
     return [from.name, pick(['tcp', 'tcp', 'udp']), to.address(family), pick([...OPEN, CLOSED])];
   });
-  const rules = offices.map(() => Array.from({ length: 4 }, drawRule));
+  // Every seed needs a rule that only the destination's gateway applies.
+  const atExit = `iifname VPN oifname vlan20 th dport ${OPEN[1]} reject`;
+  const rules = offices.map(() => [...Array.from({ length: 4 }, drawRule), atExit]);
   return { company: { offices, families: FAMILIES }, hosts, flows, rules };
 }
 
