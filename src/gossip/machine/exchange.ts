@@ -19,7 +19,7 @@ import { createCopies } from './copies.ts';
 import { type MachineDeps, once } from './core.ts';
 import { followGap } from './gap.ts';
 import type { Hearsay } from './hearsay.ts';
-import { type Applied, type History, lagOf, tipsOf } from './history.ts';
+import { type Applied, type History, tipsOf } from './history.ts';
 import type { Intake } from './intake.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Pairing } from './pairing.ts';
@@ -423,7 +423,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       copies.shown(link, theirs.get(identity.peerId));
       showProgress(link, theirs);
       pull(link, () => {
-        if (lagOf(history.tips(), link.known) === 0) return done('differs', result);
+        if (link.known.lagBehind(history.tips()) === 0) return done('differs', result);
         supply(link, history.vector(), () => done('differs', result));
       });
     });

@@ -12,7 +12,7 @@ import type { AbandonedHistories } from './abandoned.ts';
 import type { MachineDeps } from './core.ts';
 import type { Forks } from './forks.ts';
 import { createRecentEvents, type RecentEvent, recentOf } from './recent-events.ts';
-import { type Tip, type Tips, TipTable } from './tips.ts';
+import { type Tip, TipTable } from './tips.ts';
 
 /** What came of events that were offered. */
 export type Applied =
@@ -69,13 +69,6 @@ export interface History {
 
 export const tipsOf = (vector: Vector): Map<PeerId, Tip> =>
   new Map(vector.map(([origin, seq, hash]) => [origin as PeerId, { seq, hash }]));
-
-/** Events that `tips` lack of what `ours` hold. */
-export function lagOf(ours: Tips, tips: Pick<Tips, 'get'>): number {
-  let lag = 0;
-  for (const [origin, tip] of ours) lag += Math.max(0, tip.seq - (tips.get(origin)?.seq ?? 0));
-  return lag;
-}
 
 /** Where two histories of one origin part is looked for by halves, with one peer that holds the other one. */
 interface Search {

@@ -13,9 +13,14 @@ export class Known implements Tips {
     return this.#others?.has(origin) === true ? this.#others.get(origin) : this.#base.get(origin);
   }
 
-  /** Saves the comparison of every origin in a quiet cluster. False proves nothing. */
-  isSame(ours: TipTable): boolean {
-    return this.#base === ours && this.#others === undefined;
+  /** The events of `ours` that the peer lacks. */
+  lagBehind(ours: TipTable): number {
+    let lag = ours.leadOver(this.#base);
+    for (const [origin, tip] of this.#others ?? []) {
+      const lacks = (held: Tip | undefined) => Math.max(0, (ours.get(origin)?.seq ?? 0) - (held?.seq ?? 0));
+      lag += lacks(tip) - lacks(this.#base.get(origin));
+    }
+    return lag;
   }
 
   /** The peer holds at least this. */

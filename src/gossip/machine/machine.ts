@@ -33,7 +33,7 @@ import { createForks } from './forks.ts';
 import { createFormerMembers } from './former-members.ts';
 import { givenNames, mayTakeName } from './given-names.ts';
 import { createHearsay, type Hearsay } from './hearsay.ts';
-import { createHistory, lagOf } from './history.ts';
+import { createHistory } from './history.ts';
 import { createHolding } from './holding.ts';
 import { createIntake } from './intake.ts';
 import { join } from './join.ts';
@@ -659,8 +659,12 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const { gap } = link;
       const overdue = clock.monotonic() - contactLifetime(heartbeat, peerCount());
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
+      // Node 20 takes 20 µs for a large object that begins with a spread, and a hub asks about every branch.
+      const { state, reason, reason_code } = membership.stateOf(link);
       return {
-        ...membership.stateOf(link),
+        state,
+        reason,
+        reason_code,
         reached_by: ways.reachedBy(link),
         hybrid: sessions.forSending(peer)?.isHybrid,
         through: link.through,
@@ -671,7 +675,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         last_seen_at: link.lastSeenAt === undefined ? null : new Date(link.lastSeenAt).toISOString(),
         closed_ports: reach.closedOf(link),
         dialed_at: reach.endpointOf(peer),
-        lag: link.known.isSame(history.tips()) ? 0 : lagOf(history.tips(), link.known),
+        lag: link.known.lagBehind(history.tips()),
         log_head: link.remote?.head ?? null,
         projection_digest: link.remote?.projection ?? null,
         clock_skew_ms: link.skew ?? null,

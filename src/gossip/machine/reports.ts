@@ -11,7 +11,7 @@ import type { PeerObservation } from '../contract.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
-import { type History, lagOf } from './history.ts';
+import type { History } from './history.ts';
 import { isPresent, type Link } from './links.ts';
 import type { Pairing } from './pairing.ts';
 import { TipTable } from './tips.ts';
@@ -116,7 +116,7 @@ export function createReports(deps: ReportsDeps, heartbeat: number): Reports {
       const known = {
         through,
         last_seen_at: last === undefined ? null : new Date(last.at).toISOString(),
-        lag: last?.tips === history.tips() ? 0 : lagOf(history.tips(), last?.tips ?? TipTable.empty),
+        lag: history.tips().leadOver(last?.tips ?? TipTable.empty),
       };
       if (through.length > 0)
         return { ...known, state: 'active', reason: null, reached_by: 'member', heard_by: through };

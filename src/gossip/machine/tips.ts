@@ -10,6 +10,13 @@ export interface Tips extends Iterable<readonly [PeerId, Tip]> {
   get(origin: PeerId): Tip | undefined;
 }
 
+/** Events that `tips` lack of what `ours` hold. */
+function lagOf(ours: Tips, tips: Pick<Tips, 'get'>): number {
+  let lag = 0;
+  for (const [origin, tip] of ours) lag += Math.max(0, tip.seq - (tips.get(origin)?.seq ?? 0));
+  return lag;
+}
+
 const CHUNKS = 32;
 /** The last characters of an id are its random ones. */
 const chunkOf = (origin: PeerId): number =>
@@ -24,6 +31,7 @@ const EMPTY: ReadonlyMap<PeerId, Tip> = new Map();
 export class TipTable implements Tips {
   readonly size: number;
   readonly #chunks: readonly ReadonlyMap<PeerId, Tip>[];
+  readonly #leads = new WeakMap<TipTable, number>();
 
   private constructor(chunks: readonly ReadonlyMap<PeerId, Tip>[]) {
     this.#chunks = chunks;
@@ -34,6 +42,19 @@ export class TipTable implements Tips {
 
   get(origin: PeerId): Tip | undefined {
     return this.#chunks[chunkOf(origin)]?.get(origin);
+  }
+
+  /** The events that `other` lacks. Shared parts cost nothing, and the links that have the same table share the result. */
+  leadOver(other: TipTable): number {
+    let lead = this.#leads.get(other);
+    if (lead === undefined) {
+      lead = this.#chunks.reduce(
+        (sum, chunk, at) => sum + (chunk === other.#chunks[at] ? 0 : lagOf(chunk, other)),
+        0,
+      );
+      this.#leads.set(other, lead);
+    }
+    return lead;
   }
 
   /** With these tips in the place of, or beside, its own; undefined takes one out. */
