@@ -234,7 +234,13 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
   }
   merge.add(log.pages({ types: [...MEMBERSHIP, ...OF_HOST] }));
   merge.add(log.pages({ ...scope, types: SETTINGS }));
-  if (after > 0) merge.add([yield* seeds(log, { position: after, ms: -1 }, [...entering], exits)]);
+  const seeded = after > 0 ? yield* seeds(log, { position: after, ms: -1 }, [...entering], exits) : [];
+  merge.add([seeded]);
+  // A start ends every period, so the steps before it only build the state. A hub has several of them for each branch.
+  const lastStart = seeded.findLast(
+    (step) =>
+      'type' in step && step.type === 'agent.started' && timesOf(log, step).effect <= (since?.ms ?? 0),
+  );
   merge.add(runs(log, after));
   merge.add(withoutRepeats(log, log.pages({ ...scope, types: faults, after })));
   merge.add(withoutRepeats(log, log.pages({ types: [...OF_TUNNEL, FAILED], after })));
@@ -302,7 +308,8 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || (!('gap' in step) && gapEndedBy(log, step)))
       for (const id of open.keys()) close(id, ms);
-    for (const id of carriage.concernedBy(type, entity, entering)) {
+    const isJudged = step.position >= (lastStart?.position ?? 0);
+    for (const id of isJudged ? carriage.concernedBy(type, entity, entering) : []) {
       const facts = carriage.factsOf(id);
       const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
       if (takeUse) use(id, inUse, ms);
