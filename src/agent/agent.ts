@@ -12,7 +12,7 @@ import type { Settings } from '../settings.ts';
 import { prepareMarks } from './alive-mark.ts';
 import { wireApi } from './api.ts';
 import { createConditionWatch } from './condition-watch.ts';
-import { openCore } from './core.ts';
+import { type Core, openCore } from './core.ts';
 import { wireDecisions } from './decisions.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
 import { wireEnforcement } from './enforcement.ts';
@@ -74,6 +74,11 @@ export async function startAgent(
   }
 }
 
+function countExits({ views, identity }: Core): number {
+  const entering = views.services.list().filter(({ source_peer_id }) => source_peer_id === identity.peerId);
+  return new Set(entering.map(({ target_peer_id }) => target_peer_id)).size;
+}
+
 async function assemble(
   platform: Platform,
   settings: Settings,
@@ -82,6 +87,9 @@ async function assemble(
   options: StartOptions,
 ): Promise<RunningAgent> {
   const core = await openCore(platform, settings, logger, undo, options.verify ?? 'tail');
+  const fitHeap = () => platform.boundHeapGrowth(countExits(core));
+  core.projections.bus.on('changed', (name) => name === 'services' && fitHeap());
+  fitHeap();
   const peering = await wirePeering(core, options);
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);

@@ -7,12 +7,15 @@ import type { NativeAddon } from '../native/addon.ts';
  * while many routes are loaded, mostly on other threads.
  */
 const GROWTH_PERCENT = 20;
+/** A hub's polls leave garbage for each exit. With 500 exits and 20 %, a full collection would come every three seconds. */
+const PER_EXIT = { percent: 0.2, most: 100 };
 /** V8 frees dead buffers on another thread, shortly after a collection. */
 const SWEEP_MS = 100;
 
 /** Keeps the process near the size of what it holds. V8 reads the flag at each collection. */
-export function boundHeapGrowth(): void {
-  setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);
+export function boundHeapGrowth(exits = 0): void {
+  const more = Math.min(PER_EXIT.most, Math.floor(PER_EXIT.percent * exits));
+  setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT + more}`);
 }
 
 /**

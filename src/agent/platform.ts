@@ -1,4 +1,5 @@
 /** Everything that the agent takes from its host. test/simulation/cluster gives it another one, in virtual time. */
+
 import { hostname } from 'node:os';
 import { systemClock, systemRandom } from '../../events/clock.ts';
 import { openDatabase } from '../../events/log/schema.ts';
@@ -16,6 +17,7 @@ import { openMarked } from '../kernel/marked-connector.ts';
 import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
 import { holdGapTable } from './gap-keeper.ts';
+import { boundHeapGrowth } from './heap.ts';
 import { measureProcess } from './process-metrics.ts';
 
 export const LINUX = {
@@ -27,6 +29,7 @@ export const LINUX = {
   freeBytes,
   openDatabase,
   measureProcess,
+  boundHeapGrowth,
 
   loadAddon,
   loadRelayAddon,

@@ -133,6 +133,7 @@ export function platformOf(host: Host, run: Run): Platform {
     freeBytes,
     openDatabase: (...given) => withDisk(host, openDatabase(...given)),
     measureProcess: () => () => {},
+    boundHeapGrowth() {},
 
     loadAddon: () => ({ raiseFileLimit() {}, close: host.descriptors.close }),
     loadRelayAddon: () => ({ relayAtlas() {} }),
