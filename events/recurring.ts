@@ -39,16 +39,26 @@ function onBeat(clock: Timers, time: number, run: () => void): () => void {
   };
 }
 
-/** Runs `look` at the multiples of `ms` milliseconds between `start()` and `stop()`. Looks are more than half of that time apart. */
-export function recurring(clock: Timers, ms: number, look: () => void): Recurring {
+/**
+ * Runs `look` at the multiples of `ms` milliseconds between `start()` and `stop()`. Looks are more than half of that time apart.
+ * @param whenFree may put a look off, as during a write. Unlike a clock of its own, it keeps the other looks on the shared timer.
+ */
+export function recurring(
+  clock: Timers,
+  ms: number,
+  look: () => void,
+  whenFree = (run: () => void): void => run(),
+): Recurring {
   let cancel: (() => void) | undefined;
 
   function wait(): void {
-    const mine = onBeat(clock, (Math.round(clock.monotonic() / ms) + 1) * ms, () => {
-      look();
-      // A look may have stopped them, or stopped and started them.
-      if (cancel === mine) wait();
-    });
+    const mine = onBeat(clock, (Math.round(clock.monotonic() / ms) + 1) * ms, () =>
+      whenFree(() => {
+        if (cancel === mine) look();
+        // A look may have stopped them, or stopped and started them.
+        if (cancel === mine) wait();
+      }),
+    );
     cancel = mine;
   }
 

@@ -9,6 +9,8 @@ import type { GossipService } from '../gossip/gossip.ts';
 
 export interface BusyPeersDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
+  /** Gossip may write, so it waits for the write under way. */
+  readonly whenFree?: (run: () => void) => void;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
   readonly tunnel: Pick<TunnelEngine, 'stats' | 'noteTraffic'>;
   readonly gossip: Pick<GossipService, 'wake' | 'heardInTunnel'>;
@@ -37,7 +39,7 @@ function trafficByPeer({ engine }: BusyPeersDeps, { peers }: TunnelStats): Reado
 
 export function watchBusyPeers(deps: BusyPeersDeps) {
   let before: ReadonlyMap<string, number> = new Map();
-  return recurring(deps.clock, PAUSE, () => {
+  function look(): void {
     const tunnels = deps.tunnel.stats();
     for (const { peerId, heardAgoMs } of tunnels.peers)
       if (heardAgoMs !== null) deps.gossip.heardInTunnel(peerId as PeerId, heardAgoMs);
@@ -48,5 +50,6 @@ export function watchBusyPeers(deps: BusyPeersDeps) {
       deps.tunnel.noteTraffic(peer);
     }
     before = sums;
-  });
+  }
+  return recurring(deps.clock, PAUSE, look, deps.whenFree);
 }

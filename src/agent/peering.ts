@@ -202,11 +202,9 @@ export async function wirePeering(
       });
       await undo.start('location', location);
       await undo.start('watch for stranding', uplinks.watch(gossip));
-      await undo.start(
-        'waiting flows',
-        watchWaitingFlows({ clock: core.writerClock, engine, gossip, location }),
-      );
-      await undo.start('busy peers', watchBusyPeers({ clock: core.writerClock, engine, tunnel, gossip }));
+      const polled = { clock, whenFree: log.writes.whenFree, engine, gossip };
+      await undo.start('waiting flows', watchWaitingFlows({ ...polled, location }));
+      await undo.start('busy peers', watchBusyPeers({ ...polled, tunnel }));
     },
   };
 }

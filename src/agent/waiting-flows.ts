@@ -9,6 +9,8 @@ import type { Location } from './location.ts';
 
 export interface WaitingFlowsDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
+  /** Gossip may write, so it waits for the write under way. */
+  readonly whenFree?: (run: () => void) => void;
   readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
   readonly gossip: Pick<GossipService, 'hurry' | 'isSilent'>;
   readonly location: Pick<Location, 'hurry'>;
@@ -32,17 +34,19 @@ function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
   ]);
 }
 
-export function watchWaitingFlows({ clock, engine, gossip, location }: WaitingFlowsDeps) {
-  const idle = recurring(clock, PAUSE.idle, look);
-  const waiting = recurring(clock, PAUSE.waiting, look);
+export function watchWaitingFlows({ clock, whenFree, engine, gossip, location }: WaitingFlowsDeps) {
+  const idle = recurring(clock, PAUSE.idle, look, whenFree);
+  const waiting = recurring(clock, PAUSE.waiting, look, whenFree);
   /** The silent peers take turns. */
   let tried = 0;
-  const lost = recurring(clock, LOST_PEER_MS, () => {
+  const lost = recurring(clock, LOST_PEER_MS, tryLost, whenFree);
+
+  function tryLost(): void {
     const silent = engine.configured().peers.filter(({ peerId }) => gossip.isSilent(peerId as PeerId));
     const first = tried < silent.length ? tried : 0;
     tried = first + MAX_LOST_TRIES;
     for (const { peerId } of silent.slice(first, tried)) gossip.hurry(peerId as PeerId);
-  });
+  }
 
   function look(): void {
     const peers = [...awaitedPeers(engine)] as PeerId[];

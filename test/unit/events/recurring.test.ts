@@ -60,3 +60,26 @@ t.test('a look that starts them anew does so once', async (t) => {
   clock.advance(10);
   t.equal(clock.pending(), 1);
 });
+
+t.test('a look that is put off holds up no other, and a stop cancels it', async (t) => {
+  const clock = createVirtualClock();
+  const [seen, waiting]: [string[], (() => void)[]] = [[], []];
+  const patient = recurring(
+    clock,
+    100,
+    () => seen.push('patient'),
+    (run) => waiting.push(run),
+  );
+  patient.start();
+  recurring(clock, 100, () => seen.push('other')).start();
+  t.equal(clock.pending(), 1);
+  clock.advance(250);
+  t.same([seen, waiting.length], [['other', 'other'], 1]);
+  waiting.pop()?.();
+  t.equal(seen.at(-1), 'patient');
+  clock.advance(150);
+  patient.stop();
+  waiting.pop()?.();
+  clock.advance(100);
+  t.same([seen.filter((one) => one === 'patient').length, waiting.length], [1, 0]);
+});
