@@ -9,3 +9,14 @@ export function memoLast<Inputs extends readonly unknown[], Result>(
     return last.result;
   };
 }
+
+/** Keeps the result of a pure function for each object that it was called with. The objects must not change. */
+export function memoEach<Input extends object, Result>(
+  compute: (input: Input) => Result,
+): (input: Input) => Result {
+  const results = new WeakMap<Input, Result>();
+  return (input) => {
+    if (!results.has(input)) results.set(input, compute(input));
+    return results.get(input) as Result;
+  };
+}

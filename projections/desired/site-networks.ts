@@ -1,8 +1,10 @@
 /** Classifies networks and the names of interfaces. Pure. */
+
 import { splitAddress } from '../../events/net/address.ts';
 import { checkNetwork, prefixLength } from '../../events/net/cidr.ts';
 import { authorityOf } from '../../events/net/endpoint.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
+import { memoEach } from './memo.ts';
 
 /** RFC 1918 and RFC 4193. */
 export const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', 'fc00::/7'];
@@ -27,11 +29,10 @@ export const hostNetwork = (address: string): string | undefined => {
 };
 
 /** An admission records the address that a host came from as one more endpoint. */
-export function isBehindNat(peer: {
-  readonly address: string;
-  readonly endpoints: readonly string[];
-}): boolean {
-  const own = hostNetwork(peer.address);
-  const others = peer.endpoints.flatMap((endpoint) => hostNetwork(authorityOf(endpoint)) ?? []);
-  return own !== undefined && isPrivate(own) && others.some((one) => !isPrivate(one));
-}
+export const isBehindNat = memoEach(
+  (peer: { readonly address: string; readonly endpoints: readonly string[] }): boolean => {
+    const own = hostNetwork(peer.address);
+    const others = peer.endpoints.flatMap((endpoint) => hostNetwork(authorityOf(endpoint)) ?? []);
+    return own !== undefined && isPrivate(own) && others.some((one) => !isPrivate(one));
+  },
+);

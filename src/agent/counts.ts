@@ -4,6 +4,7 @@ import { groupBy } from '../../events/group-by.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
+import { memoEach } from '../../projections/desired/memo.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
 import type { PathReport } from '../engines/contract.ts';
@@ -34,6 +35,13 @@ function endOfUrl(endpoint: string): { host: string; port: number }[] {
   ];
 }
 
+const apisOf = memoEach((peer: PeerView) =>
+  [peer.address, peer.inside_address ?? []]
+    .flat()
+    .map((address) => splitAddress(address))
+    .concat(peer.endpoints.flatMap(endOfUrl)),
+);
+
 /** Call it before the engines start, so that it stops after them. A last `take` after that has all bytes. */
 export async function startCounts(
   core: Core,
@@ -49,10 +57,7 @@ export async function startCounts(
 
   function placeOf(peer: PeerView): PeerPlace {
     const data = gossip.dataEndpoints(peer.id);
-    const apis = [peer.address, peer.inside_address ?? []]
-      .flat()
-      .map((address) => splitAddress(address))
-      .concat(peer.endpoints.flatMap(endOfUrl));
+    const apis = apisOf(peer);
     return {
       peerId: peer.id,
       listed: [

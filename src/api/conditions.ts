@@ -204,8 +204,9 @@ export function factsOf(context: ApiContext): Facts {
       .list()
       .filter((peer) => isMember(peer) && peer.id !== identity.peerId)
       .map((peer) => {
-        const status = peerStatus(context, peer);
-        const { unwritable, stalled, forked } = context.peerSide.observed(peer.id);
+        const observed = context.peerSide.observed(peer.id);
+        const status = peerStatus(context, peer, observed);
+        const { unwritable, stalled, forked } = observed;
         const rewrote = rewrites.get(peer.id);
         return {
           id: peer.id,

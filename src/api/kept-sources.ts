@@ -12,6 +12,8 @@ import type { ApiContext } from './context.ts';
 
 /** Servers answer an address of their own LAN directly. A client network that only contains the LAN has its clients elsewhere. */
 function lanClash(entry: PeerView, networks: readonly LocalNetwork[]): KeptSourceFault | undefined {
+  if (!entry.client_networks?.some((one) => networks.some(({ cidr }) => isWithin(one, cidr))))
+    return undefined;
   for (const { interface: device, cidrs, leadsThere } of siteSegments(segmentsOf(networks, entry.id)))
     for (const lan of cidrs) {
       const cidr = entry.client_networks?.find((one) => isWithin(one, lan));
@@ -30,6 +32,7 @@ export function keptSourceFaults({
   networks,
 }: ApiContext): (service: ServiceView) => KeptSourceFault | null {
   const local = identity.peerId;
+  let own: readonly LocalNetwork[] | undefined;
   let conflicts: ReturnType<typeof keptSourcesAt>['conflicts'] | undefined;
   return (service) => {
     const entry = service.keep_source ? views.peers.get(service.source_peer_id) : undefined;
@@ -48,6 +51,7 @@ export function keptSourceFaults({
     conflicts ??= keptSourcesAt(views, local).conflicts;
     const conflict = conflicts.find((one) => one.entry === entry.id);
     if (conflict !== undefined) return { kind: 'conflict', text: conflictText(views, conflict) };
-    return lanClash(entry, networks()) ?? (kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null);
+    own ??= networks();
+    return lanClash(entry, own) ?? (kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null);
   };
 }

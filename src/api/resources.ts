@@ -43,9 +43,9 @@ const shownOf = (observed: PeerObservation): PeerObservation =>
     : observed;
 
 /** Resources as SPEC section 4 has them: what the log says, joined with what this host observes. */
-export function peerResource(context: ApiContext, peer: PeerView) {
+export function peerResource(context: ApiContext, peer: PeerView, seen = context.peerSide.observed(peer.id)) {
   const isLocal = peer.id === context.identity.peerId;
-  const observed = shownOf(context.peerSide.observed(peer.id));
+  const observed = shownOf(seen);
   const hints = observed.hints?.filter((one) => one !== peer.address);
   return {
     id: peer.id,
@@ -137,12 +137,11 @@ export const gatewaysOf = (
     }));
 
 /** A peer as `cluster status` shows it. */
-export function peerStatus(context: ApiContext, peer: PeerView) {
-  const resource = peerResource(context, peer);
-  const observed = shownOf(context.peerSide.observed(peer.id));
+export function peerStatus(context: ApiContext, peer: PeerView, seen = context.peerSide.observed(peer.id)) {
+  const resource = peerResource(context, peer, seen);
+  const observed = shownOf(seen);
   const { log, projections } = context;
-  return {
-    ...resource,
+  return Object.assign(resource, {
     membership: peer.membership,
     unrelated: observed.unrelated === true,
     reason_code:
@@ -156,7 +155,7 @@ export function peerStatus(context: ApiContext, peer: PeerView) {
     projection_digest: resource.is_local ? projections.digest() : observed.projection_digest,
     clock_skew_ms: resource.is_local ? 0 : observed.clock_skew_ms,
     changes_held_until: resource.is_local ? null : observed.changes_held_until,
-  };
+  });
 }
 
 /** `tunnels` and `nowOf`: read once where many services are shown. */

@@ -70,14 +70,14 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       const { carriers } = engine.stats();
       const served = new Set(entries.flatMap(exitsOf));
       for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
-      const reasons = new Map<string, string | null>();
+      const reasons = new Map<string, string>();
       for (const peerId of served) {
-        const isOut = judge(peerId, carriers[peerId]?.phase);
+        if (!judge(peerId, carriers[peerId]?.phase)) continue;
         const at = known.get(peerId);
         const silence = carriers[peerId]?.calledBack ? ', and the exit no longer calls back' : '';
         const reason =
           sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;
-        reasons.set(peerId, isOut ? reason : null);
+        reasons.set(peerId, reason);
       }
       // A service over KCP does not need the TCP links.
       const faultOf = ({ serviceId }: TproxyService, exit: string): string | null => {

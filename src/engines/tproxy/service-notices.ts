@@ -68,9 +68,10 @@ export function createServiceNotices(
         note(event.service, { loop: { kind: event.loop, destination: event.destination, at } });
     },
     addTo(stats, { serviceId, fullyTransparent, keptSources }) {
-      const { full, crowded, timeout, loop, refused, firstClient } = services.get(serviceId) ?? {};
+      const [notices, lost] = [services.get(serviceId), lostDialsOf(serviceId, keptSources !== undefined)];
+      if (notices === undefined && lost === undefined) return stats;
+      const { full, crowded, timeout, loop, refused, firstClient } = notices ?? {};
       const { unanswered = 0, openMs = 0 } = stats.entry.detail ?? stats.exit.detail ?? {};
-      const lost = lostDialsOf(serviceId, keptSources !== undefined);
       const isFirstTry = openMs === 0 && unanswered > 0 && (fullyTransparent || unanswered <= FIRST_TRIES);
       const timeouts = timeout &&
         (lost?.timedOut === true || isFirstTry) && {

@@ -3,6 +3,8 @@ import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
 import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
 import { apiPortOf, dataEndpointsOf } from '../../../projections/data-endpoint.ts';
+import { memoEach, memoLast } from '../../../projections/desired/memo.ts';
+import type { PeerView } from '../../../projections/views.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
@@ -93,9 +95,12 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     const endpoints = [view.endpoints, addressEndpoints(view.address), former ?? []].flat();
     return { ...view, address: hints?.proved ?? view.address, endpoints };
   };
+  const listerOf = memoEach((view: PeerView) =>
+    memoLast((dialed: string | undefined) => (plane ? dataEndpointsOf(view, plane.ports, dialed) : [])),
+  );
   const listed: Reach['listed'] = (peer) => {
     const view = viewOf(peer);
-    return view && plane ? dataEndpointsOf(view, plane.ports, links.get(peer)?.lastEndpoint) : [];
+    return view ? listerOf(view)(links.get(peer)?.lastEndpoint) : [];
   };
   const apiPort: Reach['apiPort'] = (peer, host) => {
     const view = viewOf(peer);
