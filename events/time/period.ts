@@ -62,6 +62,8 @@ export interface Lapse {
   readonly hub?: {
     readonly name: string;
     readonly service: string;
+    /** From 1.11 on. A deleted service keeps its name, which another one may have taken. */
+    readonly service_id?: string;
     /** False: the fault concerns only a part of the traffic. */
     readonly is_whole: boolean;
   };

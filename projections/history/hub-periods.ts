@@ -149,6 +149,7 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
         const back = passedBack(period, service_id, {
           name: name(log.origin),
           service: name(period.service_id),
+          service_id: period.service_id,
           is_whole,
         });
         return back ? { exit_id, period: namedPeriod(log, nameOf, back) } : [];

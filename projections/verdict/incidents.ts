@@ -98,7 +98,7 @@ function itemOfPeriod(given: Account['periods'][number], roster: RosterIndex): I
     ...(hub && {
       hub: {
         id: roster.idOfPresent('peer', hub.name, period) ?? hub.name,
-        service: roster.idOfPresent('service', hub.service, period) ?? hub.service,
+        service: hub.service_id ?? roster.idOfPresent('service', hub.service, period) ?? hub.service,
       },
     }),
   };

@@ -123,8 +123,11 @@ export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Los
   // Gossip may notice a short outage only near its end.
   const isNoticedLate = (one: Loss) =>
     endTogether(one, loss) && (one.isSilent || one.until === null || isNear(startOf(one), startOf(loss)));
-  // Silences are dated exactly, so two that share no time are two outages.
-  const isApart = (one: Loss) => one.beganBy && loss.beganBy && distance(one, loss) > 0;
+  // Silences are dated exactly. Two that share no time are two outages, and so are two whose hosts last heard each other far apart.
+  const isApart = (one: Loss) =>
+    one.beganBy &&
+    loss.beganBy &&
+    (distance(one, loss) > 0 || startOf(one) > Date.parse(loss.beganBy) + DETECTION_SPREAD_MS);
   return lossIndex
     .near(onset, MAX_ONSET_MS)
     .filter((one) => !isApart(one))

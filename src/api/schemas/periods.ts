@@ -31,6 +31,7 @@ export const Period = Type.Object(
         {
           name: Type.String(),
           service: Type.String(),
+          service_id: Type.Optional(Type.String()),
           is_whole: Type.Boolean({ description: 'False if only part of the traffic is affected.' }),
         },
         { ...strict, description: "Set if the problem is in a hub's service that forwards the traffic." },

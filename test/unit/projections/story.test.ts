@@ -186,6 +186,19 @@ t.test('two branches that fail in turn do not make the hub look cut off', async 
   );
 });
 
+t.test('a site that has lost one link is not cut off before it loses the others', async (t) => {
+  const silence = (peer: string, from: number) => ({ ...lost(peer, from, 170), began_by: time(from + 2) });
+  t.strictSame(
+    told({
+      hq: { conditions: [silence('shop', 100)] },
+      dr: { conditions: [silence('shop', 140)] },
+      shop: { conditions: [silence('hq', 100), silence('dr', 140)] },
+      depot: {},
+    }),
+    [['shop was unreachable from hq from 100 to 170'], ['shop was cut off from dr from 140 to 170']],
+  );
+});
+
 t.test('a host that was heard between two crashes has had two outages', async (t) => {
   const silence = (from: number, until: number) => ({
     ...lost('depot', from, until),
@@ -396,6 +409,17 @@ t.test('a rename in the middle of an outage leaves one incident, under the prese
       'rejected: cash',
     ],
   ]);
+});
+
+t.test("a hub's deleted service keeps its faults when another one takes its name", async (t) => {
+  const hub = { name: 'hq', service: 'tills', service_id: 'tills', is_whole: true };
+  const given = {
+    hq: { periods: [period('tills', 'exit_down', 108, 130)] },
+    depot: { periods: [period('stock', 'exit_down', 108, 130, { hub })] },
+  };
+  const changes = { tills: { until: time(500) }, mail: { name: 'tills' } };
+  const services = roster.services.map((one) => ({ ...one, ...changes[one.id] }));
+  t.strictSame(told(given, { ...roster, services }), told(given));
 });
 
 t.test('a hub is named as it is now, also if its former name has a new holder', async (t) => {
