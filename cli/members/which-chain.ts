@@ -25,6 +25,7 @@ function wayText({ onward, now, service }: Which, before: string): string {
     case 'bypassed':
       return `delivered there; ${own} is ${way}`;
     case 'refused':
+      if (now.route?.target_peer === before) return `rejected: ${own} leads back to ${before}`;
       return service?.keep_source
         ? `rejected: ${own} has keep_source, and accepts only the client networks of services that also have keep_source`
         : `rejected: ${own} has on_failure reject, and is stopped or covers the hub's own networks`;

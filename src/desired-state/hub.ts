@@ -44,6 +44,11 @@ export function hubOf(
   const mayShow = (peer: string, client: string): boolean =>
     exits.some(({ peer_id, kept_sources }) => peer_id === peer && isHexIn(kept_sources, client));
 
+  const { site, remote = [] } = firewall.guarded_networks ?? {};
+  /** This host could deliver to such a network only across its uplink. */
+  const isOfOtherSite = (network: string | null): boolean =>
+    site !== undefined && remote.some((one) => one === network);
+
   const onward: TproxyHub['onward'] = (peer, client, destination, traffic): Onward => {
     const route = findRoute(firewall.classes, client, destination, traffic);
     const service = route && services.get(route.service_id);
@@ -52,6 +57,8 @@ export function hubOf(
     const kept = whyNotOnward(firewall.classes, route, destination);
     const way = hubAction({ leadsBack: exitOf.get(serviceId) === peer, isKept: kept === 'kept', on_failure });
     if (kept === 'home' && way !== 'leads_back') return { way: 'delivered' };
+    if (way === 'leads_back' && on_failure === 'reject' && isOfOtherSite(route.dest_cidr))
+      return { way: 'refused', serviceId };
     if (way !== 'forwarded') return { way, serviceId };
     if (rests) return { way: on_failure === 'reject' ? 'refused' : 'bypassed', serviceId };
     return keeping.has(serviceId) && !mayShow(peer, client)

@@ -26,7 +26,7 @@ import {
 import { hooked } from '../hooks.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { isOriginal, isReply, notAnError, toThisHostOrGroup } from '../shared/packets.ts';
-import { FAMILIES, matchDestination } from '../shared/select.ts';
+import { type ClassHead, FAMILIES, matchDestination, type View } from '../shared/select.ts';
 import { fromSite } from '../shared/shortcuts.ts';
 import { tally, tallyMap } from '../shared/tally.ts';
 import { maySourceBeIn } from '../shared/unrouted.ts';
@@ -214,6 +214,8 @@ export function compileArrivals(desired: DesiredFirewall, declared: Declared, is
           ),
         ]
       : [],
+    /** Matches unless the route of that class leads to a network of another site. */
+    notToOtherSite: (of: ClassHead, view: View) => (site ? sources.notDestination(of, view) : []),
     /** Matches a packet that is no port forwarding. */
     notForwardedPort: remote.length === 0 ? [] : matchCtStatus({ dnat: false }),
   };

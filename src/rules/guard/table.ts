@@ -169,7 +169,7 @@ const rejection: readonly NftRule[] = [
   { comment: 'refuse other protocols', expressions: [rejectAsProhibited()] },
 ];
 
-const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
+const routeExceptions = ({ notToOtherSite }: Arrivals, one: Lookup, view: View): readonly NftRule[] => [
   {
     // Classifying overwrites the mark, which another program may still need to masquerade a packet that goes directly.
     comment: `marked and direct, ${describeClass(one)}`,
@@ -182,9 +182,16 @@ const routeExceptions = (one: Lookup, view: View): readonly NftRule[] => [
     ],
   },
   {
-    // Two sites may have wide routes to each other.
+    // Two sites may have wide routes to each other. A former hub still gets packets for the branches, and must not deliver those.
     comment: `the route leads back, ${describeClass(one)}`,
-    expressions: [...fromTunnel, ...peekClass(one, view), loadMeta('iifname', 1), lookupSet(EXITS), accept],
+    expressions: [
+      ...fromTunnel,
+      ...notToOtherSite(one.of, view),
+      ...peekClass(one, view),
+      loadMeta('iifname', 1),
+      lookupSet(EXITS),
+      accept,
+    ],
   },
   ...(one.of.home ?? []).map((cidr) => ({
     comment: `from another service to this site, ${describeClass(one)}`,
@@ -463,7 +470,10 @@ export function guardTemplate(
         guardsIpv6,
       ),
       ...forFamilies(
-        [...directAnswerChains(shape.isEntry), ...classifyChains(classes, notToSelf, routeExceptions)],
+        [
+          ...directAnswerChains(shape.isEntry),
+          ...classifyChains(classes, notToSelf, (one, view) => routeExceptions(arriving, one, view)),
+        ],
         hasIpv6,
       ),
       ...(access?.chains ?? []),

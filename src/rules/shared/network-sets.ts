@@ -12,7 +12,7 @@ import {
   notInSet,
 } from '../../kernel/nft/expressions.ts';
 import { deviceName } from './devices.ts';
-import { ADDRESSES, loadAddress } from './select.ts';
+import { ADDRESSES, type ClassHead, loadAddress, type View } from './select.ts';
 
 /** One set for each family and prefix length, because a hub may have a thousand sites. `ifSource` gives one rule for each. */
 export function networkSets(
@@ -24,9 +24,9 @@ export function networkSets(
       const [{ cidr, tunnel }] = all as [(typeof all)[number]];
       const family = familyOf(cidr);
       const { length } = ADDRESSES[family];
-      const keyAt = (side: 'source' | 'dest') => [
+      const keyAt = (side: 'source' | 'dest', view?: View) => [
         ...matchFamily(family),
-        loadAddress(family, side),
+        loadAddress(family, side, view),
         maskRegister(maskBytes(prefixLength(cidr), length)),
         ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
       ];
@@ -55,6 +55,11 @@ export function networkSets(
       })),
     notSource: (of: IpFamily): readonly NftExpression[] =>
       groups.flatMap(({ set, family, key }) => (family === of ? [...key, notInSet(set.name)] : [])),
+    /** The destination is in none of the networks that have the prefix length of this class of routes. */
+    notDestination: ({ family, dest_length }: ClassHead, view: View): readonly NftExpression[] =>
+      groups.flatMap(({ set, keyAt }) =>
+        set.name === `${name}_${family}_${dest_length}` ? [...keyAt('dest', view), notInSet(set.name)] : [],
+      ),
     ifSource: (then: NftExpression): readonly NftRule[] =>
       groups.map(({ set, match }) => ({
         comment: `its source is in ${set.name}`,
