@@ -139,7 +139,9 @@ export function join(
   let admitted: PeerId | undefined;
   /** The last try that has presented the invitation. */
   let asked: { readonly peer: PeerId; readonly number: number } | undefined;
+  let cancelWait: (() => void) | undefined;
   const done = once((result: PeerId | ArcticError) => {
+    cancelWait?.();
     unfollow();
     finished(result);
   });
@@ -250,6 +252,8 @@ export function join(
       if (failure === undefined) {
         admitted = peer;
         if (heldBefore !== undefined || isNewcomer) deps.joinHold.set(peer);
+        // A comparison ends only with its last pull, which takes minutes for a long log or on a slow line.
+        cancelWait = clock.after(lastWait - clock.monotonic(), () => answerIfLate(link));
         return settle(link);
       }
       deps.joining.delete(peer);
@@ -270,17 +274,22 @@ export function join(
     }
   };
 
+  /** While the log is arriving, the line is paused or full, and a test of its ports would fail too. */
+  const answerIfLate = (link: Link): boolean => {
+    if (deps.joinHold.through() !== link.peer) return false;
+    deps.joining.delete(link.peer);
+    done(link.peer);
+    return true;
+  };
+
   const settle = (link: Link): void =>
     deps.exchange.compare(link, (outcome) => {
       if (outcome !== 'same' && clock.monotonic() < lastWait && deps.running()) {
         clock.after(SETTLE_PAUSE, () => settle(link));
         return;
       }
-      // The log is late, so the line is paused or full, and a test of its ports would fail too.
-      if (deps.joinHold.through() === link.peer) {
-        deps.joining.delete(link.peer);
-        return done(link.peer);
-      }
+      cancelWait?.();
+      if (answerIfLate(link)) return;
       // Whatever turns out to be closed, the peer is a member: it is said, and nothing is taken back.
       let left = 2;
       const tested = (): void => {

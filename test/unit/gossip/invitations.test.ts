@@ -12,7 +12,7 @@ import {
 import { decideLeave, decideRemovePeer } from '../../../src/commands/peers.ts';
 import { inventoryDigest } from '../../../src/gossip/inventory.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
-import { PULL_EVENTS, REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
+import { LAST_WAIT, PULL_EVENTS, REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
@@ -208,6 +208,21 @@ t.test("a join lasts while the other members' events are arriving", async (t) =>
   world.tryJoin(invited, a.address, secret);
   t.ok(world.until(() => invited.running.joiningThrough() === undefined, 120_000));
   t.ok((invited.log.versionVector()[b.peerId] ?? 0) > events);
+});
+
+t.test('the request to join gets its answer in time while a long log keeps arriving', async (t) => {
+  const { world, a, host, invite } = closedCluster();
+  for (let n = 0; n < 4 * PULL_EVENTS; n += 1) a.write(`change ${n}`);
+  const [invited, { secret }] = [host(), invite()];
+  world.tap = ({ body }) => {
+    if (isClosed(invited.views)) invited.slowness = 7_000;
+    return body;
+  };
+  const begun = world.time.now;
+  t.equal(world.tryJoin(invited, a.address, secret), a.peerId);
+  t.ok(world.time.now - begun <= LAST_WAIT + 7_000, `after ${world.time.now - begun} ms`);
+  t.equal(invited.running.joiningThrough(), a.peerId);
+  t.ok(world.until(() => invited.running.joiningThrough() === undefined, 120_000));
 });
 
 for (const end of ['a refusal', 'an operator'] as const)
