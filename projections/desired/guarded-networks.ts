@@ -20,8 +20,15 @@ function clientsOf(views: Views, services: readonly ServiceView[], exit: PeerId)
     ({ hub }) => hub,
   );
   const feedersOf = (hub: PeerId) => feeders.get(hub)?.map(({ one }) => one.source_peer_id) ?? [];
+  // A standby hub is an exit of the hub's service to each branch, and all of those share one list.
+  const claims = new Map(
+    [...new Set(services.map(({ source_peer_id }) => source_peer_id))].map((entry) => [
+      entry,
+      claimsBehind(views, entry, exit, feedersOf).map(({ cidr }) => cidr),
+    ]),
+  );
   return services.map((service) => {
-    const claimed = claimsBehind(views, service.source_peer_id, exit, feedersOf).map(({ cidr }) => cidr);
+    const claimed = claims.get(service.source_peer_id) ?? [];
     const routes = routesOf(views, service);
     const sources = routes.map((one) => sourcesOf(views, one));
     return {
@@ -42,8 +49,11 @@ export function guardedNetworks(views: Views, relevant: Relevant, exit: PeerId):
   // A summary that contains this site does not say which of its addresses are remote.
   const isRemote = (cidr: Cidr) => !own.has(cidr) && !own.hasPartOf(cidr) && !served.hasPartOf(cidr);
   const shown = keeping.length === 0 ? [] : clientsOf(views, keeping, exit);
-  const clients = [...new Set(shown.flatMap(({ networks }) => networks))];
-  const whole = shown.flatMap(({ networks, isNarrow }) => (isNarrow ? [] : networks));
+  const networksOf = (some: typeof shown) => [
+    ...new Set([...new Set(some.map(({ networks }) => networks))].flat()),
+  ];
+  const clients = networksOf(shown);
+  const whole = networksOf(shown.filter(({ isNarrow }) => !isNarrow));
   const remote = whole.length === 0 ? [] : remoteNetworks(views, relevant, whole, client_networks);
   const bypasses = bypassesOf(views, relevant, exit, { clients, servers, remote });
   return {
