@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { decideCreateService, decideDeleteService } from '../../src/commands/services.ts';
+import { PULL_EVENTS } from '../../src/gossip/parameters.ts';
 import { REACH, rolesScene } from './roles-scene.ts';
 import type { Node } from './world.ts';
 
@@ -70,6 +71,24 @@ t.test('a branch talks to the full members and to the ends of its services', asy
   t.strictSame(watch(shop).others, full, 'the sessions end with the service');
   t.equal(shop.running.sessions.forSending(depot.peerId), undefined);
   t.strictSame(losses([hq, second, ...branches]), []);
+});
+
+t.test('a new branch dials no other one while it waits for its admission', async (t) => {
+  const { world, hq, branches, host, join } = scene(3);
+  branches[0].kill();
+  for (let n = 0; n < 4 * PULL_EVENTS; n += 1) hq.write(`v1.11.${n}`);
+  const shop = host();
+  const dialed = new Set<number>();
+  world.tap = ({ body }, from, to) => {
+    if (from === shop) dialed.add(to.index);
+    if (shop.views.peers.size > 2) shop.slowness = 1_500;
+    return body;
+  };
+  join(shop, { role: 'limited', reach: REACH });
+  world.time.advance(2 * MINUTE);
+  t.equal(shop.views.peers.get(shop.peerId)?.role, 'limited');
+  t.strictSame([...dialed], [hq.index]);
+  t.strictSame(losses([shop]), []);
 });
 
 t.test('a branch knows the state of the others from a full member, or says that it does not', async (t) => {

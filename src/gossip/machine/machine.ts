@@ -306,6 +306,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       call,
       record,
       joining,
+      lacksRole: () => joinHold.reason() !== undefined,
     },
     { heartbeat, handshakeTimeout },
   );

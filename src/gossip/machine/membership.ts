@@ -58,6 +58,8 @@ export interface MembershipDeps {
   readonly record: (events: readonly AnyNewEvent[]) => void;
   /** Peers whose join is under way: linked, but perhaps no members yet. */
   readonly joining: ReadonlySet<PeerId>;
+  /** This host is joining, and its own admission has not arrived. */
+  readonly lacksRole: () => boolean;
 }
 
 /** Keeps the sessions that pairing.ts asks for: handshakes, renewals and pings. Their outcomes decide the states of peer-states.ts. */
@@ -503,8 +505,11 @@ export function createMembership(
       const now = clock.monotonic();
       sessions.sweep(now);
       let greetings = 0;
+      const lacksRole = deps.lacksRole();
       for (const link of links.values()) {
         if (reviewIdle(link, now)) continue;
+        // A new branch would otherwise dial every other one, and record the closed ones as lost.
+        if (lacksRole && link.heardAt === undefined && isLimited(views, link.peer)) continue;
         silence.review(link);
         if (link.state === 'unreachable') judge(link);
         const first = !link.attempted;
