@@ -115,6 +115,7 @@ function withDisk(host: Host, db: Database.Database): Database.Database {
 export function platformOf(host: Host, run: Run): Platform {
   const { kernel } = host;
   const freeBytes = () => (host.isDiskFull ? 0 : FREE_BYTES);
+  const accepted = new Set<Parameters<Run['accept']>[0]>();
   return {
     clock: run.clock,
     random: host.random,
@@ -149,7 +150,12 @@ export function platformOf(host: Host, run: Run): Platform {
     async listen(app, { host: address, port }) {
       await app.ready();
       run.port = port;
-      run.accept = (socket) => run.whenAwake(() => app.server.emit('connection', socket));
+      // After a rewind the same process listens again. Its former server has closed every connection by then.
+      for (const socket of accepted) socket.destroy();
+      run.accept = (socket) => {
+        accepted.add(socket.once('close', () => accepted.delete(socket)));
+        run.whenAwake(() => app.server.emit('connection', socket));
+      };
       app.server.once('close', () => {
         run.port = undefined;
       });
