@@ -19,7 +19,7 @@ const shell =
   };
 
 /** Each chain as `TYPE hook HOOK priority N; RULES`. */
-const firewall =
+export const firewall =
   (...chains: string[]) =>
   async ({ lab }: Site, host: Gateway): Promise<Undo> => {
     const table = `table inet foreign${++tables}`;
@@ -62,14 +62,14 @@ const powerCut =
   async (site, host) => {
     const file = join(site.agents[host].configDir, 'guard.json');
     // An exit saves a new client within 10 s: here fd91:1::2 with port 7001, and with TCP. A release saves nothing.
-    const keys = host === 'entry' ? [] : ['1b59', ...(site.shape.transparent ? ['06'] : [])];
+    const keys = host !== 'exit' ? [] : ['1b59', ...(site.shape.transparent ? ['06'] : [])];
     const isSaved = (key: string) => readFileSync(file, 'utf8').includes(`fd910001${'0'.repeat(23)}2${key}`);
     await eventually('saved', async () => !existsSync(file) || keys.every(isSaved)).catch(() => undefined);
     const reconnect = await firewall(
       'filter hook prerouting priority -500; drop',
       'filter hook output priority -500; drop',
     )(site, host);
-    await site.traffic[host].stop(0);
+    await site.traffic[host]?.stop(0);
     // The guard does not save the clients' ports, which it knows for 30 s only.
     if (host === 'exit') site.traffic.server.kill('SIGUSR1');
     await kill(site, host);
@@ -82,7 +82,7 @@ const powerCut =
     await site.arctic(host, ...argv);
     await site.sh(host, `cd ${site.agents[host].dataDir}; mv key.aside peer.key`);
     await reconnect();
-    site.startTraffic(host);
+    if (host in site.traffic) site.startTraffic(host);
     return undefined;
   };
 

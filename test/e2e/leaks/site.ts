@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { CLIENT_NETWORK, type LabProcess, ROOT, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { type ClusterOptions, callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { type ClusterOptions, callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
 import { clusterOn, type Topology } from '../topologies/table.ts';
 import { ROUTING } from './routing.ts';
@@ -63,7 +63,14 @@ const withUplinks =
 
 export type Site = Awaited<ReturnType<typeof createSite>>;
 
-export async function createSite(t: Test, shape: Shape, release?: readonly string[], topology?: Topology) {
+/** @param connect takes the place of the shape's services */
+export async function createSite(
+  t: Test,
+  shape: Shape,
+  release?: readonly string[],
+  topology?: Topology,
+  connect?: (members: readonly Member[]) => Promise<undefined>,
+) {
   const program = release ?? arcticCommand();
   const env = { FIREWALL_OWNER: shape.owner ? '1' : '0', ...(topology && { ADVERTISE_ADDRESS: '' }) };
   const { lab, nat, member, members } = await (topology?.uplinks ? withUplinks(topology) : createCluster)({
@@ -73,7 +80,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
     programOf: async () => program,
   });
   t.teardown(() => lab.destroy());
-  const agents = { entry: member(0).agent, exit: member(1).agent };
+  const agents = Object.fromEntries(members.map(({ agent }) => [agent.host.name, agent]));
   const sh = (host: string, script: string) => lab.exec(host, ['sh', '-ec', script]);
   const arctic = (host: Gateway, ...argv: string[]) =>
     lab.exec(host, [...program, ...argv], {
@@ -111,23 +118,26 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
     for (const host of [from, to]) await call(host, 'POST', '/v1/cluster/sync', {});
     return path;
   }
-  const isChained = topology?.lines['hub'] !== undefined;
-  if (isChained) await addService(2, 1, ROUTES[shape.routes]);
-  const service = await addService(0, isChained ? 2 : 1, ROUTES[shape.routes], {
-    fully_transparent: shape.transparent,
-    requires_interface: shape.transparent,
-    ...(shape.keepsSource && { keep_source: true }),
-  });
-  if (shape.back) {
-    // A service with `direct` may expose its own traffic, so it gets only the pairs of addresses that the first one protects.
-    const isWide = shape.back === 'reject';
-    const routes = FAMILIES.map((family) => ({
-      dest_cidr: family === 'ipv4' ? '10.0.0.0/8' : 'fd00::/8',
-      ...(isWide ? { include_local: true } : { source_cidr: SERVER_NETWORK[family] }),
-    }));
-    await addService(1, 0, routes, { on_failure: shape.back });
+  async function addServices() {
+    const isChained = topology?.lines['hub'] !== undefined;
+    if (isChained) await addService(2, 1, ROUTES[shape.routes]);
+    const service = await addService(0, isChained ? 2 : 1, ROUTES[shape.routes], {
+      fully_transparent: shape.transparent,
+      requires_interface: shape.transparent,
+      ...(shape.keepsSource && { keep_source: true }),
+    });
+    if (shape.back) {
+      // A service with `direct` may expose its own traffic, so it gets only the pairs of addresses that the first one protects.
+      const isWide = shape.back === 'reject';
+      const routes = FAMILIES.map((family) => ({
+        dest_cidr: family === 'ipv4' ? '10.0.0.0/8' : 'fd00::/8',
+        ...(isWide ? { include_local: true } : { source_cidr: SERVER_NETWORK[family] }),
+      }));
+      await addService(1, 0, routes, { on_failure: shape.back });
+    }
+    return { service, serviceOfHub: shape.hub ? await addService(2, 1, ROUTES[shape.routes]) : undefined };
   }
-  const serviceOfHub = shape.hub ? await addService(2, 1, ROUTES[shape.routes]) : undefined;
+  const services = await (connect?.(members) ?? addServices());
 
   if (isPair && release === undefined)
     await eventually(
@@ -165,8 +175,7 @@ export async function createSite(t: Test, shape: Shape, release?: readonly strin
     nat,
     members,
     agents,
-    service,
-    serviceOfHub,
+    ...services,
     traffic,
     shape,
     acrossTheLine: isPair ? 'exit' : 'core',
