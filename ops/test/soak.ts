@@ -17,7 +17,9 @@ import { BUILDS, RESULTS_FILE, searches, soakSuite } from './suite.ts';
 import { commandOf } from './variants.ts';
 
 /** It has found more faults than all other tests of the soak together. */
-const SIMULATED_CLUSTER = ['seeds', 'sites'].map((name) => `test/simulation/cluster/${name}.test.ts`);
+const SIMULATED_CLUSTER = ['seeds', 'sites', 'layouts'].map(
+  (name) => `test/simulation/cluster/${name}.test.ts`,
+);
 /** A timer cannot wait longer than 24 days. */
 const MAX_MINUTES = 30_000;
 

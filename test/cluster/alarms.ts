@@ -3,6 +3,7 @@ import type { Line, Service, Site } from './contract.ts';
 import * as manual from './manual.ts';
 import { type Model, PLANES } from './model.ts';
 import {
+  carriersOf,
   deviceOf,
   endsOf,
   HUB,
@@ -14,6 +15,7 @@ import {
   sitesOf,
   workloadsOf,
 } from './plan.ts';
+import { pairOf } from './second-path-model.ts';
 import {
   ALWAYS,
   after,
@@ -48,14 +50,18 @@ const closedPorts = ({ had }: Model, ...sites: Site[]) =>
 /** client-addresses.md: an exit drops the packets from a network that the client's site lacks. */
 function foreignAt(model: Model, service: Service, host: Site): Truth {
   const { direct, blocked } = model.fatesOfService(service, 'udp');
-  const arriving = (host === service.entry ? [] : workloadsOf(model.plan, service.name)).map(
-    ({ fromVlan, services: [first] }) => {
-      const lacks = model.sites.lacks(host, fromVlan);
-      if (first.name === service.name) return every(lacks, not(maybe(direct, blocked)));
-      // The hub passes on only the sources that it knows.
-      return maybe(without(lacks.may, model.sites.lacks(HUB, fromVlan).must));
-    },
-  );
+  const arriving = (host === service.entry ? [] : workloadsOf(model.plan, service.name)).map((workload) => {
+    const { fromVlan, services } = workload;
+    const lacks = model.sites.lacks(host, fromVlan);
+    // A tunnel's packet names no service, so a hub may count it for any that leads there from the same entry.
+    if (services[0].entry === service.entry && workload.detours?.length && !workload.servers.includes(host))
+      return maybe(lacks.may);
+    const isUsed = service.exits.length > 1 ? [model.uses(service, host)] : [];
+    if (services[0].entry === service.entry)
+      return every(lacks, not(maybe(direct, blocked)), model.takes(workload, service), ...isUsed);
+    // A hub passes on only the sources that it knows.
+    return maybe(without(lacks.may, model.sites.lacks(service.entry, fromVlan).must));
+  });
   return any(...arriving);
 }
 
@@ -74,6 +80,7 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
     .flatMap(sitesOf)
     .flatMap((site) => [
       ...[model.down(site).may, model.offline(site).may, closedPorts(model, site)],
+      had(...plan.sites.map((other) => `parted ${pairOf(site, other)}` as const)).may,
       had(`filtered ${site}`, `forgotten ${site}`, `tampered ${site}`, `redeclared ${site}`).may,
       ...linesOf(plan, site).map((line) => had(`lossy ${line}`, `worn ${line}`).may),
     ]);
@@ -86,9 +93,7 @@ export function countsOf(model: Model, service: Service, host: Site): Readonly<R
   const refused = without(may, through(must, may));
   const foreign = foreignAt(model, service, host).may;
   // reject.md: a hub keeps the decrypted packets of a service with `reject` off its uplinks, even if its own service is bypassed.
-  const feeding = workloads.flatMap(({ services }) =>
-    services.filter(({ exits }) => exits.includes(service.entry)),
-  );
+  const feeding = workloads.flatMap(carriersOf).filter(({ exits }) => exits.includes(service.entry));
   const kept =
     host === service.entry
       ? common(direct(service), union(...feeding.map((one) => model.rejects(one).may)))
@@ -166,7 +171,9 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
   const [target, ...fallbacks] = exits as [Site, ...Site[]];
   const avoided = any(...exits.map((exit) => model.offStandby(service, exit)));
   const stopped = any(model.exitsDown(service, 'tcp'), model.causes(service)['exit_removed'] as Truth);
-  const standbyDown = any(...fallbacks.map((exit) => out(entry, exit, 'tcp')));
+  const standbyDown = any(
+    ...fallbacks.map((exit) => every(out(entry, exit, 'tcp'), not(model.unlisted(service, exit)))),
+  );
   return {
     ...atEnds,
     [`service-network-local ${name}`]: model.withRules(entry, had(`overlapped ${name}`)),
@@ -187,14 +194,14 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
 }
 
 function ofPeer(model: Model, host: Site, peer: Site): Alarms {
-  const { plan, had, apart, down, offline, switching } = model;
-  const silent = every(apart(host, peer), not(down(host)));
+  const { plan, had, down, offline, switching } = model;
+  const silent = every(any(down(peer), offline(host), offline(peer)), not(down(host)));
   // A host that starts greets the peers that it can dial. Others find it with their next try.
   const retry = partnersOf(plan, host).includes(peer)
     ? manual.PARTNER_RETRY + manual.RECONNECT
     : manual.GOSSIP;
   const foundWithin = (other: Site) => (plan.behindNat.includes(other) ? retry : manual.RECONNECT);
-  const lines = union(offline(host).may, offline(peer).may, had(`frozen ${host}`, `frozen ${peer}`).may);
+  const lines = union(model.severed(host, peer).may, had(`frozen ${host}`, `frozen ${peer}`).may);
   const away = union(
     plus(through(lines, union(down(host).may, down(peer).may)), manual.GOSSIP),
     plus(down(peer).may, foundWithin(host)),
@@ -229,8 +236,11 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
     [`peer-unwritable ${peer}`]: maybe(full),
     [`replication-stalled ${peer}`]: maybe(full, held, forked),
     [`peer-forked ${peer}`]: maybe(forked),
-    // Its copy may be older than this host's admission.
-    [`peer-one-sided ${peer}`]: maybe(had(`rebuilt ${peer}`).may),
+    // Its copy may be older than this host's admission, or only other members may reach it.
+    [`peer-one-sided ${peer}`]: maybe(
+      had(`rebuilt ${peer}`).may,
+      plus(through(had(`parted ${pairOf(host, peer)}`).may, away), manual.GOSSIP),
+    ),
     // A starting agent has yet to greet it.
     [`peer-unreachable ${peer}`]: maybe(model.absent(host).may),
     // `doctor` tries the API's port of every member.

@@ -9,6 +9,7 @@ import type { Cluster, Span } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { HUB } from './plan.ts';
 import type { Bundle } from './record.ts';
+import { withPlannedNames } from './renames.ts';
 import { call } from './world.ts';
 
 interface Verified {
@@ -70,7 +71,7 @@ export async function askBundle(
       ...spanOf(one.from, one.until),
     })),
     figures: await askFigures(file, life, effects),
-    report: fileIn(tar, 'report.csv'),
+    report: withPlannedNames(fileIn(tar, 'report.csv')),
     measured: [...fileIn(tar, 'routes.csv').matchAll(/^"([\w-]+)"(?:,"[^"]*"){4},"\d+"/gm)].map(
       ([, name = '']) => name,
     ),

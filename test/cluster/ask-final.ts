@@ -6,7 +6,7 @@ import type { Cluster, Site, Span } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { READING } from './manual.ts';
 import { endsOf, enteringAt, HUB, servicesOf, workloadsOf } from './plan.ts';
-import type { Audit, Final, Usage } from './record.ts';
+import { type Audit, bytesAt, type Final, type Usage } from './record.ts';
 import { call } from './world.ts';
 
 const HOUR_MS = 3_600_000;
@@ -15,25 +15,26 @@ const MAX_WITNESSES = 8;
 
 async function usageOf(cluster: Cluster, since: number): Promise<Usage[]> {
   const { plan, ids } = cluster;
-  const bytesOf = (name: string, bound: 'least' | 'most') =>
-    workloadsOf(plan, name).reduce((sum, one) => sum + cluster.witnessed(one).carriedBytes[bound], 0);
-  const least = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name, 'least')]));
+  const ends = servicesOf(plan).flatMap((one) =>
+    endsOf(one).map((site) => ({ site, service: one.name, id: ids[one.name] as string })),
+  );
+  const bytesOf = (end: (typeof ends)[number], bound: 'least' | 'most') =>
+    workloadsOf(plan, end.service).reduce((sum, one) => sum + bytesAt(cluster.witnessed(one), end, bound), 0);
+  const before = ends.map((end) => ({ ...end, least: bytesOf(end, 'least') }));
   await cluster.sleep(2 * READING);
   const found: Omit<Usage, 'most'>[] = [];
-  for (const one of servicesOf(plan))
-    for (const site of endsOf(one)) {
-      const path = `/v1/usage?by=client&since=${iso(since - HOUR_MS)}&service=${ids[one.name]}`;
-      const { rows, total } = await call<Answer<'GET /v1/usage'>>(cluster, site, 'GET', path);
-      const sum = (row: typeof total) => row.sent_bytes + row.received_bytes;
-      const clients = Object.fromEntries(
-        rows.flatMap((row) => (row.key === null ? [] : [[row.key, sum(row)]])),
-      );
-      found.push({ site, service: one.name, bytes: sum(total), clients, least: least.get(one.name) ?? 0 });
-    }
+  for (const end of before) {
+    const path = `/v1/usage?by=client&since=${iso(since - HOUR_MS)}&service=${end.id}`;
+    const { rows, total } = await call<Answer<'GET /v1/usage'>>(cluster, end.site, 'GET', path);
+    const sum = (row: typeof total) => row.sent_bytes + row.received_bytes;
+    const clients = Object.fromEntries(
+      rows.flatMap((row) => (row.key === null ? [] : [[row.key, sum(row)]])),
+    );
+    found.push({ ...end, bytes: sum(total), clients });
+  }
   // The witnesses report their counts at intervals too.
   await cluster.sleep(READING);
-  const most = new Map(servicesOf(plan).map(({ name }) => [name, bytesOf(name, 'most')]));
-  return found.map((one) => ({ ...one, most: most.get(one.service) ?? 0 }));
+  return found.map((one) => ({ ...one, most: bytesOf(one, 'most') }));
 }
 
 /** An auditor checks the history of each host, with the other hosts as its witnesses. */

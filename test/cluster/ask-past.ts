@@ -1,10 +1,10 @@
 /** Asks the agents about the life that they have behind them. It judges nothing. */
 import type { Answer } from '../../cli/answers.ts';
-import { alarmOf, claimOf, saidIn, whichPath } from './ask-present.ts';
+import { alarmOf, claimOf, idsOf, saidByWhich, saidIn, whichPath } from './ask-present.ts';
 import type { Cluster, Service, Site, Span, Workload } from './contract.ts';
 import type { Effect } from './effects.ts';
 import { COUNT_END, READING } from './manual.ts';
-import { endsOf, HUB, servicesOf, workloadOf } from './plan.ts';
+import { carriersOf, endsOf, HUB, servicesOf, workloadOf } from './plan.ts';
 import type { Episode, Past, Period, Said } from './record.ts';
 import { FOREVER, instant } from './spans.ts';
 import { call, run } from './world.ts';
@@ -48,17 +48,13 @@ function questionsAbout(cluster: Cluster, { name, entry }: Service, ms: number, 
   return Object.entries({
     'history since then': async () => among(await get<History>(`/v1/history?of=${name}&since=${at}`)),
     'which --at': async () =>
-      saidIn(
-        cluster,
-        name,
-        (await get<Answer<'GET /v1/which'>>(`${whichPath(workloadOf(cluster.plan, name))}&at=${at}`)).verdict,
-      ),
+      saidByWhich(cluster, name, await get(`${whichPath(workloadOf(cluster.plan, name))}&at=${at}`)),
     'status --at': async () => among(await get<Problems>(`/v1/problems?at=${at}`)),
     'the map of then': async () => {
       const { observations } = await get<Answer<'GET /v1/timeline/observations'>>(
         `/v1/timeline/observations?at=${at}`,
       );
-      const row = observations.find(({ id }) => id === cluster.ids[name]);
+      const row = observations.find(({ id }) => idsOf(cluster, name).includes(id));
       // The map lists only the services that had a fault or a fallback.
       return row ? saidIn(cluster, name, row.verdict) : { service: name, claims: [] };
     },
@@ -166,7 +162,8 @@ export async function askPast(
   }
 
   async function askWays(workload: Workload): Promise<void> {
-    const { services, fromVlan, toVlan } = workload;
+    const { fromVlan, toVlan } = workload;
+    const services = carriersOf(workload);
     const periods = past.periods.filter((one) => services.some(({ name }) => name === one.service));
     const moments = [
       ...(services.length > 1 && !fromVlan && !toVlan ? momentsOf(periods, life).slice(0, depth) : []),

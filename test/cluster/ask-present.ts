@@ -16,14 +16,36 @@ export const claimOf = ({ traffic, protocols, tcp_only, cause, counted }: Fault)
   ...(counted && { isCounted: true }),
 });
 
+/** The answer does not know the service. */
+const absent = (service: string) => ({
+  service,
+  claims: [{ traffic: 'none', protocols: 'all', cause: 'no_service' }],
+});
+
+/** Also of the deleted services with that name, which come first. */
+export const idsOf = ({ ids, formerIds }: Cluster, name: string): string[] => [
+  ...(formerIds?.[name] ?? []),
+  ids[name] as string,
+];
+
 /** Leaves out the faults of hubs, which their own entries report. */
 export function saidIn({ siteOfPeer }: Cluster, service: string, verdict: Verdict | undefined) {
-  if (verdict === undefined) throw new Error(`no verdict on ${service}`);
+  if (verdict === undefined) return absent(service);
   const exit = siteOfPeer.get(verdict.exits?.tcp ?? '');
   const claims = verdict.faults.filter(({ hub }) => !hub).map(claimOf);
   if (claims.length === 0 && verdict.traffic !== 'carried' && verdict.faults.length === 0)
     claims.push({ traffic: verdict.traffic, protocols: verdict.protocols, cause: 'none' });
   return { service, claims, ...(exit && { exit }) };
+}
+
+/** `which` names another service while the usual one is deleted. */
+export function saidByWhich(
+  cluster: Cluster,
+  usual: string,
+  { past, now, verdict }: Answer<'GET /v1/which'>,
+) {
+  const { service_id: id } = (past ?? now).route ?? {};
+  return saidIn(cluster, usual, id === undefined || idsOf(cluster, usual).includes(id) ? verdict : undefined);
 }
 
 /** A peer that has yet to answer a starting agent is as unreachable as one that fell silent. */
@@ -75,6 +97,7 @@ const OF_HOST: Readonly<Record<string, Question>> = {
     const verdicts = namesAt(cluster, site).map((service) => {
       const own = samples.filter(({ name }) => name === service);
       const [{ traffic = '', protocols = '', cause = '', tcp_only, value } = {}] = own;
+      if (own.length === 0) return absent(service);
       if (own.length !== 1 || value !== '1')
         throw new Error(`${own.length} verdicts on ${service}: ${value}`);
       const claim = { traffic, protocols: tcp_only === 'true' ? 'tcp' : protocols, cause };
@@ -94,11 +117,7 @@ const OF_ENTRY: Readonly<Record<string, Question>> = {
     const names = namesAt(cluster, site);
     const name = names[turn % names.length] as string;
     const ask = async (service: string, workload: Workload) =>
-      saidIn(
-        cluster,
-        service,
-        (await call<Answer<'GET /v1/which'>>(cluster, site, 'GET', whichPath(workload))).verdict,
-      );
+      saidByWhich(cluster, service, await call(cluster, site, 'GET', whichPath(workload)));
     const toVlans = cluster.plan.workloads.filter(
       ({ toVlan, services }) => toVlan && services[0].entry === site,
     );
@@ -113,7 +132,7 @@ const OF_ENTRY: Readonly<Record<string, Question>> = {
     const path = '/v1/timeline/observations';
     const { observations } = await call<Answer<'GET /v1/timeline/observations'>>(cluster, site, 'GET', path);
     const of = (name: string) =>
-      saidIn(cluster, name, observations.find(({ id }) => id === cluster.ids[name])?.verdict);
+      saidIn(cluster, name, observations.find(({ id }) => idsOf(cluster, name).includes(id))?.verdict);
     return { verdicts: namesAt(cluster, site).map(of) };
   },
 };

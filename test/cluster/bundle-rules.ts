@@ -1,7 +1,9 @@
 /** Compares the audit bundle with the plan, the model, and the histories that the running agents gave. */
 import type { Case, Rules } from './case.ts';
+import type { Site } from './contract.ts';
 import { endsOf, servicesOf } from './plan.ts';
 import type { Bundle, Period } from './record.ts';
+import { pairOf } from './second-path-model.ts';
 import { common, touches, union, without } from './spans.ts';
 
 const ofBundle =
@@ -76,10 +78,13 @@ export const BUNDLE_RULES: Rules = {
     [...report.matchAll(/"([\w-]+) was cut off from [^"]*? from (.{19}) UTC to (.{19}) UTC/g)].flatMap(
       ([text, site = '', from, until]) => {
         const span = { from: Date.parse(`${from}Z`), until: Date.parse(`${until}Z`) };
-        // A site is just as cut off while all the others have lost their lines.
-        const alone = common(
-          ...plan.sites.filter((one) => one !== site).map((one) => model.offline(one).may),
+        // A site is just as cut off while all the others have lost their lines, or their way to it.
+        const isParted = plan.sites.some((one) =>
+          touches(model.had(`parted ${pairOf(site, one)}`).may, span),
         );
+        const lost = (one: Site) =>
+          isParted ? union(model.apart(site, one).may, model.unpaired(site, one)) : model.offline(one).may;
+        const alone = common(...plan.sites.filter((one) => one !== site).map(lost));
         return plan.sites.includes(site) &&
           touches(union(model.offline(site).may, model.muted(site), alone), span)
           ? []

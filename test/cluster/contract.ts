@@ -17,7 +17,12 @@ export interface Service {
   readonly exits: readonly Site[];
   /** At the start. */
   readonly policy: Policy;
+  /** Among connected sites: the service exists only while the layout has this part. */
+  readonly needs?: Part;
 }
+
+/** The parts of a layout that a step can take away. */
+export type Part = 'standby hub' | 'link';
 
 /** Clients at one address that talk to a server at another. Its port tells its packets from all others. */
 export interface Workload {
@@ -34,10 +39,12 @@ export interface Workload {
   readonly servers: readonly Site[];
   /** More than one through the hub. */
   readonly services: readonly [Service, ...Service[]];
+  /** The other services that may carry it. Of two services at one entry, the first takes it while it exists. */
+  readonly detours?: readonly Service[];
 }
 
 export interface Plan {
-  /** `hq` is the hub and the only full member. */
+  /** `hq` is the hub. It and a standby hub are the only full members. */
   readonly sites: readonly Site[];
   /** The third number of a site's LAN, 10.91.N.0/24 and fd91:N::/64. */
   readonly lan: Readonly<Record<Site, number>>;
@@ -48,6 +55,8 @@ export interface Plan {
   readonly vlans?: Readonly<Record<Site, 'listed' | 'new'>>;
   /** Among connected sites: the full members that join without a site of their own. */
   readonly spares?: readonly Site[];
+  /** Among connected sites: the standby hub, and the two branches with a direct link. */
+  readonly layout?: { readonly standby: Site; readonly link: readonly [Site, Site] };
   readonly lines: readonly Line[];
   readonly standby: readonly Line[];
   readonly behindNat: readonly Site[];
@@ -68,6 +77,8 @@ export type Fate = 'carried' | 'direct' | 'blocked' | 'mixed';
 export interface Witnessed {
   /** In order. A time that no span covers has no evidence. `exit`: the site whose address the server saw. */
   readonly fates: Readonly<Record<Plane, readonly (Span & { readonly fate: Fate; readonly exit?: Site })[]>>;
+  /** Only from a simulation: the sites that the packets have passed, with the entry. They may be dropped at the last one. */
+  readonly ways?: readonly (Span & { readonly plane: Plane; readonly sites: string })[];
   /** Payload was readable on a line. */
   readonly readable: readonly Span[];
   /** Carried connections that were reset. */
@@ -78,6 +89,8 @@ export interface Witnessed {
   readonly wrong: readonly { readonly ms: number; readonly text: string }[];
   /** The payload of carried traffic since the cluster began, in both directions together: surely delivered, and at most sent. */
   readonly carriedBytes: { readonly least: number; readonly most: number };
+  /** Only from a simulation: that payload by `SERVICE-ID SITE`. */
+  readonly bytesAt?: Readonly<Record<string, number>>;
 }
 
 /** Ends a fault. */
@@ -98,6 +111,8 @@ export interface Acts {
   restart(site: Site): Promise<void>;
   /** The lines lose every packet. */
   cut(lines: readonly Line[]): Promise<End>;
+  /** The internet loses every packet between two sites, and no other. */
+  part(a: Site, b: Site): Promise<End>;
   closePorts(site: Site, ports: { readonly udp: boolean; readonly carrier: boolean }): Promise<End>;
   deleteRoutingRules(site: Site): Promise<void>;
   /** The addresses get no route, so that the witnesses see the packets that Arctic leaves alone. They outlast a boot. */
@@ -130,7 +145,9 @@ export interface Acts {
 export interface Cluster {
   readonly plan: Plan;
   /** By the name of a service. */
-  readonly ids: Readonly<Record<string, string>>;
+  readonly ids: Record<string, string>;
+  /** The IDs of the deleted services that had that name. */
+  readonly formerIds?: Record<string, string[]>;
   readonly peers: Readonly<Record<Site, string>>;
   /** Also of the peers that were replaced. */
   readonly siteOfPeer: ReadonlyMap<string, Site>;
@@ -139,12 +156,15 @@ export interface Cluster {
   readonly acts: Partial<Acts>;
   now(): number;
   sleep(ms: number): Promise<void>;
-  /** A request of the site's own operator. `to`: the member to which its agent passes it on. Throws if no agent answers. A form goes without a token. */
+  /**
+   * A request of the site's own operator. `to`: the member to which its agent passes it on. Throws if no agent answers. A form goes
+   * without a token. The answer has the names of the plan, unless it `isVerbatim`.
+   */
   request(
     site: Site,
     method: string,
     path: string,
-    options?: { readonly body?: unknown; readonly to?: Site },
+    options?: { readonly body?: unknown; readonly to?: Site; readonly isVerbatim?: boolean },
   ): Promise<{ readonly status: number; readonly text: string }>;
   /** Runs the command line at the site. */
   arctic(site: Site, ...argv: string[]): Promise<{ code: number; stdout: string; stderr: string }>;

@@ -1,5 +1,5 @@
 /** The record of the things that the steps did. The model reads nothing else. */
-import type { Line, Site } from './contract.ts';
+import type { Line, Part, Site } from './contract.ts';
 import { type Truth, union } from './spans.ts';
 
 export type EffectName =
@@ -20,8 +20,12 @@ export type EffectName =
   | `${'cut' | 'lossy' | 'worn' | 'partial'} ${Line}`
   /** The second site's gateway has applied a change of the first site: its new VLAN was added, or its listed one removed. */
   | `toggled ${Site} at ${Site}`
+  /** The gateway has applied the removal of this part of the layout. */
+  | `no ${Part} at ${Site}`
   /** Not all hosts have the last change. */
-  | `changing networks of ${Site}`
+  | `changing ${`networks of ${Site}` | Part}`
+  /** Two sites, as `pairOf` gives them. Nothing passes directly between them. */
+  | `parted ${string}`
   /** Of a service. `flipped`: its entry has the other `on_failure`. `changing`: not all ends have the last change. */
   | `${'flipped' | 'no standby' | 'unrouted' | 'changing'} ${string}`
   /** Of a service. Its entry has a network within its routes: `overlapped` if that takes the traffic, `clashing` if `reject` keeps it. */

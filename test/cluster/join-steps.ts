@@ -1,7 +1,7 @@
 /** A join that is interrupted at a drawn moment, and that the same command then finishes. */
 import type { Answer } from '../../cli/answers.ts';
 import type { Site } from './contract.ts';
-import { HUB, linesOf } from './plan.ts';
+import { HUB, isFullMember, linesOf } from './plan.ts';
 import { onAgent, type Step, type Steps } from './steps.ts';
 import { rebuild, whileCut, whileDown } from './upsets.ts';
 import { call, retried, run, type World } from './world.ts';
@@ -38,7 +38,7 @@ async function watchRole(world: World, site: Site, invitation: string, isOver: (
 
 const interrupting = (how: string): Step => ({
   ...onAgent,
-  targets: (plan) => plan.sites.filter((site) => site !== HUB),
+  targets: (plan) => plan.sites.filter((site) => !isFullMember(plan, site)),
   lengths: [3, 12, 25, 60],
   isAlone: true,
   needs: ['copy', 'destroy', 'bootstrap', 'join', 'cut', 'stop', 'start'],

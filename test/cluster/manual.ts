@@ -10,6 +10,8 @@ export const RECONNECT = 5_000;
 export const HOLD_DOWN = { min: 5_000, max: 300_000, relapse: 10 };
 /** behavior.md: a service leaves a working fallback exit 10 s later than it would end a bypass. */
 export const FALLBACK_HOLD_DOWN = 10_000;
+/** sites.md: with a standby hub or a direct link, traffic leaves a dead path within 3 s, and returns after it has worked for up to 15 s. */
+export const SECOND_PATH = { leaves: 3_000, returns: 15_000 };
 /** behavior.md: the entry reviews its exits once a second. */
 export const REVIEW = 1_000;
 /** failover.md and behavior.md: traffic leaves a dead path, a closed port or a narrow hop within about 5 s. */

@@ -2,7 +2,19 @@
 import type { Fate, Plan, Plane, Service, Site, Workload } from './contract.ts';
 import { type Effect, type Had, hadIn } from './effects.ts';
 import * as manual from './manual.ts';
-import { activeLinesOf, endsOf, HUB, hasStandby, linesOf, sitesOf } from './plan.ts';
+import {
+  activeLinesOf,
+  carriersOf,
+  endsOf,
+  type Hop,
+  HUB,
+  hasStandby,
+  linesOf,
+  servicesOf,
+  sitesOf,
+  waysOf,
+} from './plan.ts';
+import { pairOf } from './second-path-model.ts';
 import { sitesModelOf } from './site-model.ts';
 import {
   after,
@@ -15,6 +27,7 @@ import {
   maybe,
   moved,
   not,
+  noticed,
   outside,
   plus,
   type Spans,
@@ -67,8 +80,12 @@ function hostsOf(plan: Plan, had: Had) {
     const active = every(...lines.filter((line) => !plan.standby.includes(line)).map(cut));
     return any(all, maybe(common(plus(all.may, manual.GOSSIP), active.may)));
   });
-  /** Nothing passes between the two agents. */
-  const apart = memo((host: Site, peer: Site) => any(down(peer), offline(host), offline(peer)));
+  /** Nothing passes directly between the two hosts. */
+  const severed = memo((host: Site, peer: Site) =>
+    any(offline(host), offline(peer), had(`parted ${pairOf(host, peer)}`)),
+  );
+  /** Nothing passes directly between the two agents. */
+  const apart = memo((host: Site, peer: Site) => any(down(peer), severed(host, peer)));
   /** Traffic moves to another path or port. */
   const switching = memo((site: Site) => {
     const changes = [
@@ -88,7 +105,7 @@ function hostsOf(plan: Plan, had: Had) {
     const waiting = union(...plan.sites.map((peer) => plus(apart(host, peer).may, manual.GOSSIP)));
     return plus(through(had(`rebuilt ${host}`).may, waiting), manual.RESTORE_HOLD);
   });
-  return { catchingUp, absent, down, cut, offline, apart, switching, muted };
+  return { catchingUp, absent, down, cut, offline, severed, apart, switching, muted };
 }
 
 export type Model = ReturnType<typeof modelOf>;
@@ -96,16 +113,27 @@ export type Model = ReturnType<typeof modelOf>;
 export function modelOf(plan: Plan, effects: readonly Effect[]) {
   const had = hadIn(effects);
   const hosts = hostsOf(plan, had);
-  const { absent, down, offline, apart, switching } = hosts;
+  const { absent, down, offline, severed, apart, switching } = hosts;
   const sites = sitesModelOf(
     plan,
     effects,
     (branch) => any(offline(branch), offline(HUB), had(`stopped ${branch}`, `killed ${branch}`)).must,
   );
 
+  /** One of the two hosts has no service with the other, so they keep no link. */
+  const unpaired = memo((a: Site, b: Site) => {
+    const shared = servicesOf(plan).flatMap((service) =>
+      service.exits
+        .filter((exit) => pairOf(service.entry, exit) === pairOf(a, b))
+        .map((exit) => ({ service, exit })),
+    );
+    const at = (host: Site) =>
+      every(...shared.map(({ service, exit }) => sites.unlisted(host, service, exit)));
+    return shared.length === 0 ? [] : any(at(a), at(b)).may;
+  });
   /** The entry may lack a link to the exit. */
   const broken = memo((entry: Site, exit: Site) =>
-    plus(union(apart(entry, exit).may, down(entry).may), manual.RECONNECT),
+    plus(union(apart(entry, exit).may, down(entry).may, unpaired(entry, exit)), manual.RECONNECT),
   );
   /** The time without a link begins earlier if the outage interrupts a switch of the path. */
   const sinceSwitch = (entry: Site, exit: Site, outages: Spans) =>
@@ -116,7 +144,10 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       touches(union(switching(entry), switching(exit)), instant(from)),
     );
     const silent = without(
-      plus(union(apart(entry, exit).may, absent(entry).may, frozenInSwitch), manual.RECONNECT),
+      plus(
+        union(apart(entry, exit).may, absent(entry).may, frozenInSwitch, unpaired(entry, exit)),
+        manual.RECONNECT,
+      ),
       absent(entry).must,
     );
     const found = through(
@@ -124,7 +155,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       plus(had(`frozen ${entry}`).may, manual.RECONNECT),
     );
     return {
-      must: after(without(apart(entry, exit).must, down(entry).may), manual.DETECTION),
+      must: after(without(apart(entry, exit).must, down(entry).may, unpaired(entry, exit)), manual.DETECTION),
       may: plane === 'tcp' ? heldDown(found) : plus(found, manual.REVIEW),
     };
   });
@@ -157,11 +188,37 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   });
   const unusable = (service: Service, exit: Site, plane: Plane): Truth =>
     any(out(service.entry, exit, plane), offStandby(service, exit));
+  /** The entry has no such service, or not this exit. */
+  const unlisted = (service: Service, exit?: Site) => sites.unlisted(service.entry, service, exit);
+
+  /** sites.md: the entry avoids an exit at the first doubt, if the service has another one that is beyond doubt. */
+  const avoided = memo((service: Service, exit: Site): Truth => {
+    if (plan.layout === undefined) return maybe();
+    const { entry, exits } = service;
+    const { leaves, returns } = manual.SECOND_PATH;
+    const doubted = (one: Site): Truth => {
+      const silent = union(broken(entry, one), switching(entry), switching(one));
+      return {
+        must: after(without(apart(entry, one).must, down(entry).may), leaves),
+        may: union(
+          plus(through(silent, had(`frozen ${entry}`).may), returns - manual.RECONNECT + manual.REVIEW),
+          plus(out(entry, one, 'tcp').may, manual.FALLBACK_HOLD_DOWN + manual.REVIEW),
+        ),
+      };
+    };
+    const others = exits.filter((one) => one !== exit);
+    return every(doubted(exit), any(...others.map((one) => not(any(doubted(one), unlisted(service, one))))));
+  });
 
   /** With `reject` there is no bypass, so the service is carried as soon as its target answers. */
   const exitsDown = memo((service: Service, plane: Plane): Truth => {
     const { entry, exits } = service;
-    const { must, may } = every(...exits.map((exit) => out(entry, exit, plane)));
+    const { must, may } = every(
+      not(unlisted(service)),
+      ...exits.map((exit) =>
+        any(out(entry, exit, plane), noticed(unlisted(service, exit), manual.REVIEW, manual.REVIEW)),
+      ),
+    );
     const answers = outside(out(entry, exits[0] as Site, 'answer').may);
     return { must, may: without(may, common(rejects(service).must, answers)) };
   });
@@ -182,10 +239,12 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     const { entry, exits } = service;
     const skipped = exits.slice(0, exits.indexOf(exit)).map((one) => {
       const { must, may } = unusable(service, one, 'tcp');
-      return { must, may: plus(may, manual.FALLBACK_HOLD_DOWN + manual.REVIEW) };
+      const held = { must, may: plus(may, manual.FALLBACK_HOLD_DOWN + manual.REVIEW) };
+      return any(held, avoided(service, one));
     });
     const { must, may } = unusable(service, exit, 'tcp');
-    return every(not(absent(entry)), not({ must, may: plus(may, manual.FALLBACK_HOLD_DOWN) }), ...skipped);
+    const held = { must, may: plus(may, manual.FALLBACK_HOLD_DOWN) };
+    return every(not(any(absent(entry), held, avoided(service, exit), unlisted(service, exit))), ...skipped);
   });
 
   const tampered = (site: Site) => plus(through(had(`tampered ${site}`).may, down(site).may), manual.REPAIR);
@@ -195,6 +254,17 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     const { may, must } = had(`killed ${site}`);
     return common(had(`rebuilt ${site}`).may, without(may, through(must, may)));
   };
+
+  /** The service may carry traffic to this exit. */
+  const carriesTo = memo((service: Service, exit: Site) =>
+    without(
+      uses(service, exit).may,
+      apart(service.entry, exit).must,
+      starved(service, exit).must,
+      down(service.entry).must,
+      had(`unrouted ${service.name}`, `overlapped ${service.name}`).must,
+    ),
+  );
 
   const fatesOfService = memo((service: Service, plane: Plane): Fates => {
     const { name, entry, exits } = service;
@@ -215,11 +285,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       linesOf(plan, site).map((line) => hosts.cut(line).may),
     );
     return {
-      carried: without(
-        overExits((exit) => outside(union(apart(entry, exit).must, starved(service, exit).must))),
-        down(entry).must,
-        unrouted.must,
-      ),
+      carried: union(...exits.map((exit) => carriesTo(service, exit))),
       direct,
       blocked: union(
         without(common(lapse.may, rejects(service).may), unrouted.must),
@@ -237,40 +303,79 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     };
   });
 
+  /** The service is the one that takes the workload at its entry. */
+  const takes = memo((workload: Workload, service: Service): Truth => {
+    const rivals = carriersOf(workload).filter(({ entry }) => entry === service.entry);
+    const before = rivals.slice(
+      0,
+      rivals.findIndex(({ name }) => name === service.name),
+    );
+    return every(not(unlisted(service)), ...before.map((one) => unlisted(one)));
+  });
+
   /** The entry decides whether the traffic has a route, and the exit whether it is accepted. */
-  function fatesOfHop(workload: Workload, service: Service, plane: Plane): Fates {
-    const { carried, direct, blocked } = fatesOfService(service, plane);
-    const [unrouted, refused] = [
-      sites.lacks(service.entry, workload.toVlan),
-      sites.refuses(service, workload),
-    ];
+  function lapsesOfHop(workload: Workload, service: Service, plane: Plane): Omit<Fates, 'carried'> {
+    const { direct, blocked } = fatesOfService(service, plane);
+    const unrouted = sites.lacks(service.entry, workload.toVlan);
+    const refused = service.exits.map((exit) =>
+      common(uses(service, exit).may, sites.refuses({ service, exit }, workload).may),
+    );
     const former = sites.blocks(service.entry, workload.toVlan);
     return {
-      carried: without(carried, unrouted.must, refused.must),
       direct: union(direct, without(unrouted.may, former.must)),
       blocked: union(
         former.may,
-        without(union(blocked, refused.may), unrouted.must),
+        without(union(blocked, ...refused), unrouted.must),
         common(unrouted.may, hosts.catchingUp(service.entry)),
       ),
     };
   }
 
+  /** The times at which the traffic may get to the end of these hops. */
+  const along = (workload: Workload, way: readonly Hop[]): Spans =>
+    common(
+      ...way.map((hop) =>
+        without(
+          common(takes(workload, hop.service).may, carriesTo(hop.service, hop.exit)),
+          sites.lacks(hop.service.entry, workload.toVlan).must,
+          sites.refuses(hop, workload).must,
+        ),
+      ),
+    );
+
   /** A hub's service gets only the traffic that the service before it has carried. */
-  const fates = memo(
-    (workload: Workload, plane: Plane): Fates =>
-      workload.services
-        .map((one) => fatesOfHop(workload, one, plane))
-        .reduce((near, far) => ({
-          carried: common(near.carried, far.carried),
-          direct: union(near.direct, common(near.carried, far.direct)),
-          blocked: union(near.blocked, common(near.carried, far.blocked)),
-        })),
-  );
+  const reaches = memo((workload: Workload, service: Service): Spans => {
+    const before = [[], ...waysOf(workload)].filter(
+      (way) => (way.at(-1)?.exit ?? workload.services[0].entry) === service.entry,
+    );
+    return common(takes(workload, service).may, union(...before.map((way) => along(workload, way))));
+  });
+
+  const wholeWays = (workload: Workload) =>
+    waysOf(workload).filter((way) => workload.servers.includes((way.at(-1) as Hop).exit));
+
+  /** The traffic may be carried on a way without this service. */
+  const bypasses = memo((workload: Workload, service: Service): Spans => {
+    const others = wholeWays(workload).filter((way) => way.every((hop) => hop.service.name !== service.name));
+    return union(...others.map((way) => along(workload, way)));
+  });
+
+  const fates = memo((workload: Workload, plane: Plane): Fates => {
+    const lapses = (fate: 'direct' | 'blocked') =>
+      carriersOf(workload).map((one) =>
+        common(reaches(workload, one), lapsesOfHop(workload, one, plane)[fate]),
+      );
+    return {
+      carried: union(...wholeWays(workload).map((way) => along(workload, way))),
+      direct: union(...lapses('direct')),
+      blocked: union(...lapses('blocked')),
+    };
+  });
 
   /** An open connection stays with its exit, so a fault of any exit can make it wait. */
-  const waits = memo(({ services }: Workload) =>
-    union(
+  const waits = memo((workload: Workload) => {
+    const services = carriersOf(workload);
+    return union(
       ...services.flatMap(({ entry, exits }) =>
         exits.flatMap((exit) => [broken(entry, exit), switching(entry), switching(exit)]),
       ),
@@ -282,18 +387,19 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
           until: 2 * until - from + manual.RECONNECT,
         })),
       ),
-    ),
-  );
+    );
+  });
 
   /** failover.md and behavior.md: the end of an agent resets its connections. Its peer learns of that at once, or else from the next agent. */
   const resets = memo((workload: Workload) =>
     union(
-      ...workload.services.flatMap((service) =>
+      ...carriersOf(workload).flatMap((service) =>
         service.exits.flatMap((exit) => {
           const { entry, exits } = service;
           const ended = (site: Site) => had(`stopped ${site}`, `killed ${site}`).may;
-          const unheard = union(offline(entry).may, offline(exit).may, switching(entry), switching(exit));
-          const isDialed = !plan.behindNat.includes(exit) && workload.services.length === 1;
+          const unheard = union(severed(entry, exit).may, switching(entry), switching(exit));
+          const isRelayed = carriersOf(workload).length > 1;
+          const isDialed = !plan.behindNat.includes(exit) && !isRelayed;
           const told = (site: Site) => first(ended(site), manual.DETECTION);
           const late = isDialed ? common(ended(exit), union(unheard, down(entry).may)) : ended(exit);
           return [
@@ -301,7 +407,12 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
             // The wizard starts an agent on the new host, and the test replaces that one.
             had(`replaced ${entry}`, `replaced ${exit}`).may,
             told(exit),
-            through(union(late, workload.services.length > 1 ? ended(entry) : []), broken(entry, exit)),
+            // services.md: so does the deletion of a service, as with a link or a standby hub.
+            without(
+              unlisted(service, exit).may,
+              through(unlisted(service, exit).must, unlisted(service, exit).may),
+            ),
+            through(union(late, isRelayed ? ended(entry) : []), broken(entry, exit)),
             after(
               sinceSwitch(entry, exit, union(broken(entry, exit), offStandby(service, exit).may)),
               exits.length > 1 ? manual.ORPHANED : manual.RESUME,
@@ -347,6 +458,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
         must: lasting(frozen.must),
         may: lasting(moved(frozen.may, -manual.REVIEW, manual.REVIEW)),
       },
+      no_service: unlisted(service),
       exit_down: exitsDown(service, 'tcp'),
       standby_only: standbyOnly(service),
       tunnel_blocked: maybe(exitsDown(service, 'udp').may),
@@ -369,8 +481,8 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   /** Packets may be readable while a service has no route or no guard. */
   const guarded = (workload: Workload): Spans =>
     without(
-      common(...workload.services.map((one) => rejects(one).must)),
-      ...workload.services.map(
+      common(...carriersOf(workload).map((one) => rejects(one).must)),
+      ...carriersOf(workload).map(
         ({ name }) => had(`unrouted ${name}`, `overlapped ${name}`, `changing ${name}`).may,
       ),
       without(
@@ -383,6 +495,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
   return {
     ...hosts,
     ...{ plan, sites, had, broken, out, rejects, offStandby, exitsDown, standbyOnly, noExit, uses, tampered },
+    ...{ unlisted, unpaired, takes, along, reaches, bypasses },
     ...{ fates, fatesOfService, waits, resets, unrecorded, crashed, causes, guarded, withRules },
   };
 }

@@ -86,22 +86,43 @@ export const hasStandby = ({ standby }: Plan, site: Site): boolean =>
 /** The sites that have declared uplinks. */
 export const multihomed = (plan: Plan): Site[] => plan.sites.filter((site) => linesOf(plan, site).length > 1);
 
+/** All services that may carry the workload. */
+export const carriersOf = ({ services, detours = [] }: Workload): Service[] => [...services, ...detours];
 export const servicesOf = ({ workloads }: Plan): Service[] => [
   ...new Map(workloads.flatMap(({ services }) => services).map((one) => [one.name, one])).values(),
 ];
 export const serviceNamed = (plan: Plan, name: string) =>
   servicesOf(plan).find((one) => one.name === name) as Service;
 export const workloadsOf = ({ workloads }: Plan, name: string): Workload[] =>
-  workloads.filter(({ services }) => services.some((one) => one.name === name));
+  workloads.filter((workload) => carriersOf(workload).some((one) => one.name === name));
 /** Questions about a service use the addresses of its first workload. */
-export const workloadOf = (plan: Plan, name: string) => workloadsOf(plan, name)[0] as Workload;
+export const workloadOf = ({ workloads }: Plan, name: string) =>
+  workloads.find(({ services }) => services.some((one) => one.name === name)) as Workload;
+
+export interface Hop {
+  readonly service: Service;
+  readonly exit: Site;
+}
+
+/** Every way that the workload may take, and every beginning of one. None passes a site twice. */
+export function waysOf(workload: Workload, before: readonly Hop[] = []): (readonly Hop[])[] {
+  const site = before.at(-1)?.exit ?? workload.services[0].entry;
+  return carriersOf(workload)
+    .filter(({ entry }) => entry === site)
+    .flatMap((service) => service.exits.map((exit) => ({ service, exit })))
+    .filter(({ exit }) => !before.some(({ service }) => service.entry === exit))
+    .flatMap((hop) => [[...before, hop], ...waysOf(workload, [...before, hop])]);
+}
 /** The hub's services that carry some traffic of this service on. */
 export const onwardOf = (plan: Plan, name: string): Service[] =>
-  workloadsOf(plan, name).flatMap(({ services }) =>
-    services.slice(services.findIndex((one) => one.name === name) + 1),
-  );
+  workloadsOf(plan, name)
+    .flatMap((workload) => waysOf(workload))
+    .filter((way) => way.slice(0, -1).some(({ service }) => service.name === name))
+    .map((way) => (way.at(-1) as Hop).service);
 export const endsOf = ({ entry, exits }: Service): Site[] => [entry, ...exits];
-export const sitesOf = ({ services }: Workload): Site[] => [...new Set(services.flatMap(endsOf))];
+export const sitesOf = (workload: Workload): Site[] => [...new Set(carriersOf(workload).flatMap(endsOf))];
+export const isFullMember = ({ layout }: Plan, site: Site): boolean =>
+  site === HUB || site === layout?.standby;
 export const enteringAt = (plan: Plan, site: Site) => servicesOf(plan).filter(({ entry }) => entry === site);
 /** The sites at the other end of a service. */
 export const partnersOf = (plan: Plan, site: Site): Site[] => [

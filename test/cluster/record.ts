@@ -87,12 +87,21 @@ export interface Past {
 export interface Usage {
   readonly site: Site;
   readonly service: string;
+  /** Of the service. */
+  readonly id: string;
   readonly bytes: number;
   readonly clients: Readonly<Record<string, number>>;
   /** By the witnesses, before and after the question. */
   readonly least: number;
   readonly most: number;
 }
+
+/** The payload of a workload that has passed this end of the service. */
+export const bytesAt = (
+  witnessed: Witnessed,
+  { id, site }: Pick<Usage, 'id' | 'site'>,
+  bound: 'least' | 'most',
+): number => (witnessed.bytesAt ? (witnessed.bytesAt[`${id} ${site}`] ?? 0) : witnessed.carriedBytes[bound]);
 
 export interface Audit {
   readonly site: Site;

@@ -3,8 +3,8 @@ import { ALARM_RULES } from './alarm-rules.ts';
 import { BUNDLE_RULES } from './bundle-rules.ts';
 import { type Case, caseOf, type Rules } from './case.ts';
 import type { Service, Workload } from './contract.ts';
-import { addressesAt, HUB, serviceNamed, workloadOf, workloadsOf } from './plan.ts';
-import type { Life, Usage } from './record.ts';
+import { addressesAt, HUB, isFullMember, serviceNamed, workloadOf, workloadsOf } from './plan.ts';
+import { bytesAt, type Life, type Usage } from './record.ts';
 import { STORY_RULES } from './story-rules.ts';
 import { TRAFFIC_RULES } from './traffic-rules.ts';
 import { VERDICT_RULES } from './verdict-rules.ts';
@@ -28,14 +28,15 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   const { plan, effects } = life;
   const { site, service, clients } = usage;
   const from = workloadsOf(plan, service).flatMap((one) =>
-    life.witness(one).carriedBytes.most > 0 ? one.from : [],
+    bytesAt(life.witness(one), usage, 'most') > 0 ? one.from : [],
   );
   const twins = twinsOf(life, usage);
   const sum = (of: (one: Usage) => number) => twins.reduce((all, one) => all + of(one), 0);
   const [least, most] = [sum((one) => one.least), sum((one) => one.most)];
   const had = (...kinds: string[]) =>
     effects.some(({ name }) => kinds.some((kind) => name === `${kind} ${site}`));
-  const seesAll = ({ entry, exits }: Service) => site === entry || exits.length === 1;
+  const seesAll = ({ entry, exits }: Service) =>
+    site === entry || exits.length === 1 || plan.layout !== undefined;
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];
@@ -63,9 +64,9 @@ function wrongUsage(life: Case, usage: Usage): string[] {
 const FINAL_RULES: Rules = {
   'no branch gets beyond its rights': ({ complaints }) => complaints,
 
-  'no role is raised': ({ final }) =>
+  'no role is raised': ({ plan, final }) =>
     final.roles
-      .filter(({ peer, role }) => peer !== HUB && role !== 'limited')
+      .filter(({ peer, role }) => !isFullMember(plan, peer) && role !== 'limited')
       .map(({ site, peer, role }) => `${site} takes ${peer} for a ${role} member`),
 
   'usage has the bytes and the clients': (life) => life.final.usage.flatMap((one) => wrongUsage(life, one)),

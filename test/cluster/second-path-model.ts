@@ -11,6 +11,13 @@ export const pairOf = (a: string, b: string): string => [a, b].sort().join(' ');
 export const pairsAmong = (sites: readonly string[]) =>
   sites.flatMap((a, at) => sites.slice(at + 1).map((b) => [a, b] as const));
 
+/** The sites to which a site may hand the traffic, in order of preference. */
+export function exitsOf({ hub, standby, links }: Layout, from: string, to: string): string[] {
+  const isNext = from === hub || from === standby || links.has(pairOf(from, to));
+  const hubs = from === standby ? [] : from === hub ? [standby] : [hub, standby];
+  return [...new Set([isNext ? to : undefined, ...hubs])].filter((site) => site !== undefined);
+}
+
 /** The sites that the traffic passes, with both ends. Undefined if it is blocked. */
 export function wayOf(
   layout: Layout,
@@ -19,10 +26,7 @@ export function wayOf(
   to: string,
 ): readonly string[] | undefined {
   if (from === to) return [to];
-  const { hub, standby, links } = layout;
-  const isNext = from === hub || from === standby || links.has(pairOf(from, to));
-  const hubs = from === standby ? [] : from === hub ? [standby] : [hub, standby];
-  const next = [isNext ? to : undefined, ...hubs].find((site) => site !== undefined && !isCut(from, site));
+  const next = exitsOf(layout, from, to).find((site) => !isCut(from, site));
   const rest = next === undefined ? undefined : wayOf(layout, isCut, next, to);
   return rest && [from, ...rest];
 }

@@ -1,7 +1,7 @@
 /** Derives which networks of the connected sites each host knows, and what that does to the traffic. Pure, and written from the manual. */
-import type { Plan, Service, Site, Workload } from './contract.ts';
+import type { Part, Plan, Service, Site, Workload } from './contract.ts';
 import { type Effect, hadIn } from './effects.ts';
-import { HUB } from './plan.ts';
+import { type Hop, HUB, servicesOf } from './plan.ts';
 import {
   ALWAYS,
   any,
@@ -61,19 +61,50 @@ export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (
     };
   }
 
+  /** The host has applied the removal of the standby hub or the link. A restored host may have any earlier layout. */
+  function removed(host: Site, part: Part | undefined): Truth {
+    if (part === undefined) return maybe();
+    const { must, may } = had(`no ${part} at ${host}`);
+    const changing = had(`changing ${part}`).may;
+    const unsure = common(through(had(`rebuilt ${host}`).may, changing), onward(changing));
+    return { must: without(must, unsure), may: union(may, unsure) };
+  }
+
+  /** The host does not know the service, or does not count this site among its exits. */
+  const unlisted = (host: Site, { needs, exits }: Service, exit = exits[0]): Truth =>
+    any(
+      removed(host, needs),
+      removed(host, exit !== exits[0] && exit === plan.layout?.standby ? 'standby hub' : undefined),
+    );
+
+  /** The service has lost a destination. A service to the hub leads to all other sites, unless another one leads there directly. */
+  function shrunk(service: Service): Truth {
+    const {
+      entry,
+      exits: [target],
+    } = service;
+    const ofSite = (site: Site): Truth => {
+      const direct = servicesOf(plan).find((one) => one.entry === entry && one.exits[0] === site);
+      const { must, may } = lost(entry, site);
+      if (direct?.needs === undefined) return { must, may };
+      const takes = direct.name === service.name ? not(unlisted(entry, direct)) : unlisted(entry, direct);
+      return { must: must.filter((span) => covers(takes.must, span)), may };
+    };
+    return any(
+      ...Object.keys(plan.vlans ?? {})
+        .filter((site) => (target === HUB ? site !== entry : site === target))
+        .map(ofSite),
+    );
+  }
+
   return {
+    unlisted,
     lacks,
     lost,
     blocks,
-    /** An exit accepts only the sources and the destinations that it knows. */
-    refuses: ({ exits }: Service, { fromVlan, toVlan }: Workload): Truth =>
-      any(...exits.flatMap((exit) => [lacks(exit, fromVlan), lacks(exit, toVlan)])),
-    /** The service has lost a destination. The hub's service leads to one branch, and a branch's to all other sites. */
-    shrunk: ({ entry, exits }: Service): Truth =>
-      any(
-        ...Object.keys(plan.vlans ?? {})
-          .filter((site) => (entry === HUB ? exits.includes(site) : site !== entry))
-          .map((site) => lost(entry, site)),
-      ),
+    /** An exit accepts only the services, the sources and the destinations that it knows. */
+    refuses: ({ service, exit }: Hop, { fromVlan, toVlan }: Workload): Truth =>
+      any(unlisted(exit, service, exit), lacks(exit, fromVlan), lacks(exit, toVlan)),
+    shrunk,
   };
 }

@@ -4,7 +4,7 @@ import type { Plan, Site } from './contract.ts';
 import { HUB, linesOf, networksOf, vlanOf } from './plan.ts';
 import { lengths, onAgent, onLines, type Step, type Steps } from './steps.ts';
 import { whileCut, whileDown } from './upsets.ts';
-import { call, retried, type World } from './world.ts';
+import { call, retried, servicesApplied, type World } from './world.ts';
 
 /** Resolves once every host says that it has applied the change. */
 function toggleVlan(world: World, site: Site): Promise<void> {
@@ -25,10 +25,7 @@ function toggleVlan(world: World, site: Site): Promise<void> {
       if (!isChanged) await call(world, HUB, 'PUT', `/v1/sites/${id}`, { networks });
       return false;
     }
-    const { services } = await call<Answer<'GET /v1/services'>>(world, host, 'GET', '/v1/services');
-    return services
-      .filter(({ source_peer_id }) => source_peer_id === world.peers[host])
-      .every(({ status }) => [status.firewall, status.tproxy].every(({ state }) => state === 'applied'));
+    return servicesApplied(world, host);
   }
   const follow = (host: Site) =>
     world[isUndo ? 'end' : 'begin']([`toggled ${site} at ${host}`], () =>

@@ -62,7 +62,9 @@ export const onAgent = { targets: sites, weight: 1, holds: (site: Site) => `agen
 export const onKernel = { targets: sites, weight: 1, holds: (site: Site) => `kernel ${site}` };
 export const onLines = { weight: 1, lengths, holds: (target: Line | Site) => `lines ${siteOf(target)}` };
 const onService = {
-  targets: (plan: Plan) => servicesOf(plan).map(({ name }) => name),
+  // A new standby hub or link takes its settings from the hub's services, which the model does not follow.
+  targets: (plan: Plan) =>
+    servicesOf(plan).flatMap(({ name, exits }) => (plan.layout && exits[0] !== HUB ? [] : name)),
   weight: 1,
   holds: (name: string) => `service ${name}`,
 };
@@ -336,7 +338,8 @@ export const STEPS: Steps = {
   },
   'revert to a snapshot, and change it out of reach': {
     ...onAgent,
-    targets: () => [HUB],
+    // A restored full member accepts no change while another one is out of reach.
+    targets: ({ layout }) => (layout ? [] : [HUB]),
     isAlone: true,
     needs: ['copy', 'revert', 'start', 'cut'],
     run: forkHeadOffice,

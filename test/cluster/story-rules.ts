@@ -4,7 +4,7 @@ import type { Site, Span } from './contract.ts';
 import * as manual from './manual.ts';
 import { HUB, onwardOf, servicesOf, siteOf } from './plan.ts';
 import type { Told } from './record.ts';
-import { after, any, covers, moved, plus, type Spans, touches, union, without } from './spans.ts';
+import { ALWAYS, after, any, covers, moved, plus, type Spans, touches, union, without } from './spans.ts';
 
 /** The causes with which an incident says that a site is down or cut off. */
 const OUTAGES = ['peer-unreachable', 'agent_stopped', 'agent_crashed'];
@@ -22,6 +22,12 @@ function named(life: Case, site: Site): Spans {
   const { down, offline, had } = life.model;
   const dead = without(any(down(site), offline(site)).must, had(`replaced ${site}`).may);
   return after(hubWorks(life, dead), manual.SILENCE);
+}
+
+/** sites.md: a branch that has lost only the head office is connected through the standby hub. */
+function beyondStandby({ plan: { layout }, model }: Case, site: Site): Spans {
+  if (layout === undefined || site === HUB || site === layout.standby) return ALWAYS;
+  return plus(union(model.broken(HUB, layout.standby), model.broken(layout.standby, site)), manual.GOSSIP);
 }
 
 /** The schedule has done nothing to any other site or to a service for as long as its consequences may last. */
@@ -129,7 +135,7 @@ export const STORY_RULES: Rules = {
             ]),
           ),
           told,
-        );
+        ) && touches(beyondStandby(life, site), told);
       const isSlow =
         told.until - told.from > manual.STATUS &&
         !touches(plus(life.model.down(HUB).may, manual.REVIEW), told);

@@ -2,7 +2,7 @@
 import { type Case, RESOLUTION_MS, type Rules, widened } from './case.ts';
 import type { Plane, Span, Workload } from './contract.ts';
 import { PLANES } from './model.ts';
-import { sitesOf } from './plan.ts';
+import { sitesOf, waysOf } from './plan.ts';
 import { ALWAYS, after, common, covers, instant, plus, type Spans, union, without } from './spans.ts';
 
 /** The clients repeat their tries, so a longer time without a note means that they did not run. */
@@ -34,11 +34,22 @@ function wrongFates({ model, seen }: Case, workload: Workload, plane: Plane) {
 }
 
 function wrongExits({ model, witness, within }: Case, workload: Workload, plane: Plane) {
-  const service = workload.services.at(-1) ?? workload.services[0];
+  const last = waysOf(workload).flatMap((way) => way.at(-1) ?? []);
   return witness(workload).fates[plane].flatMap(({ exit, ...span }) => {
     if (exit === undefined || span.fate !== 'carried') return [];
-    const right = service.exits.includes(exit) ? widened(model.uses(service, exit).may) : [];
-    return each(without(within([span]), right), `${plane} left at ${exit}`);
+    const right = last.filter((hop) => hop.exit === exit).map(({ service }) => model.uses(service, exit).may);
+    return each(without(within([span]), widened(union(...right))), `${plane} left at ${exit}`);
+  });
+}
+
+/** The model has no way that passes a site twice. */
+function wrongWays({ model, witness, within }: Case, workload: Workload) {
+  const { entry } = workload.services[0];
+  return (witness(workload).ways ?? []).flatMap(({ plane, sites, ...span }) => {
+    const right = [[], ...waysOf(workload)]
+      .filter((way) => [entry, ...way.map(({ exit }) => exit)].join(' ') === sites)
+      .map((way) => common(...way.map(({ service, exit }) => widened(model.uses(service, exit).may))));
+    return each(without(within([span]), ...right), `${plane} went from ${sites.replaceAll(' ', ' to ')}`);
   });
 }
 
@@ -72,6 +83,8 @@ export const TRAFFIC_RULES: Rules = {
   'traffic takes the exit that the schedule gives it': ofWorkloads((life, workload) =>
     PLANES.flatMap((plane) => wrongExits(life, workload, plane)),
   ),
+
+  'traffic takes the way that the schedule gives it, and never loops': ofWorkloads(wrongWays),
 
   'no connection is reset without a cause': ofWorkloads(({ model, witness, began }, workload) => {
     const resets = witness(workload).resets.filter((ms) => ms >= began);

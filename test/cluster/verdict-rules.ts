@@ -4,7 +4,7 @@ import { type Case, narrowed, type Rules } from './case.ts';
 import type { Plane, Service, Site, Span, Workload } from './contract.ts';
 import { REVIEW } from './manual.ts';
 import { PLANES } from './model.ts';
-import { serviceNamed, servicesOf, vlanOf, workloadOf } from './plan.ts';
+import { carriersOf, serviceNamed, servicesOf, vlanOf, workloadOf } from './plan.ts';
 import type { Claim, Period, Said } from './record.ts';
 import { common, covers, FOREVER, moved, outside, type Spans, touches, union, without } from './spans.ts';
 
@@ -28,6 +28,7 @@ const saidText = ({ when }: Case, said: Said) =>
 function timesOf({ model }: Case, service: Service, site: Site, { traffic, protocols, cause }: Claim): Spans {
   const counted = countsOf(model, service, site)[cause];
   if (counted !== undefined) return counted;
+  if (cause === 'no_service') return model.unlisted(service).may;
   const fitsProtocols =
     cause === 'standby_only' || (protocols === 'non_tcp') === (cause === 'tunnel_blocked');
   if (site !== service.entry || !fitsProtocols) return [];
@@ -60,6 +61,12 @@ function againstModel(life: Case, said: Said): string[] {
       covers(causes[cause]?.must ?? [], said) &&
       !named.includes(cause) &&
       !named.includes('no_route') &&
+      !named.includes('no_service') &&
+      !(
+        cause === 'no_service' &&
+        said.claims.length === 0 &&
+        /^(history|status|the map)/.test(said.question)
+      ) &&
       !isAboutLocal(said) &&
       !(cause === 'local_network' && said.isBrief && said.claims.length > 0) &&
       !(cause.startsWith('fallback') && (said.isBrief || /^(history|status)/.test(said.question))),
@@ -84,7 +91,7 @@ function steady(life: Case, workload: Workload, plane: Plane, fate: 'carried' | 
   const { had, absent, tampered } = life.model;
   return without(
     narrowed(life.seen(workload, plane, fate)),
-    ...workload.services.flatMap(({ name, entry }) => [
+    ...carriersOf(workload).flatMap(({ name, entry }) => [
       // An agent records its stop first, and its start last.
       fate === 'carried' ? without(absent(entry).may, absent(entry).must) : [],
       fate === 'direct' ? tampered(entry) : [],
@@ -107,12 +114,17 @@ function againstWitnesses(life: Case, answers: readonly Said[], isWholeWay = fal
         ),
       ];
       return answers
-        .filter(({ service }) => workload.services.some(({ name }) => name === service))
+        .filter(({ service }) => carriersOf(workload).some(({ name }) => name === service))
         .filter((said) => (said.workload ?? workload.name) === workload.name)
+        .filter(
+          (said) =>
+            isWholeWay ||
+            !touches(life.model.bypasses(workload, serviceNamed(life.plan, said.service)), said),
+        )
         .flatMap((said) => {
           const own = said.claims.filter((one) => concerns(plane, one));
           const knowsAll =
-            (isWholeWay || workload.services.length === 1) && !(said.isBrief && said.claims.length > 0);
+            (isWholeWay || carriersOf(workload).length === 1) && !(said.isBrief && said.claims.length > 0);
           if (own.some(isLapse) && covers(carried, said))
             return `${saidText(life, said)}; its ${plane} was carried`;
           if (knowsAll && !own.some(admitsPlaintext) && covers(direct, said))
@@ -175,15 +187,19 @@ const neverRouted = ({ model: { sites } }: Case, { toVlan, services: [{ entry }]
 const periodsAgainstWitnesses = (life: Case): string[] =>
   life.plan.workloads.flatMap((workload) =>
     PLANES.flatMap((plane) => {
-      const periods = workload.services
-        .flatMap((one) => periodsOf(life, one))
-        .filter((one) => concerns(plane, one) && isAbout(life, workload, one));
-      const blurred = union(...workload.services.map(({ entry }) => life.blurred(entry)));
+      const services = carriersOf(workload);
+      const ownPeriods = (service: Service) =>
+        periodsOf(life, service).filter((one) => concerns(plane, one) && isAbout(life, workload, one));
+      const periods = services.flatMap(ownPeriods);
+      const lapses = services.map((one) =>
+        without(union(ownPeriods(one).filter(isLapse)), life.model.bypasses(workload, one)),
+      );
+      const blurred = union(...services.map(({ entry }) => life.blurred(entry)));
       const text = (said: string, seen: string) => (span: Span) =>
         `${life.when(span)}: history says that the ${plane} of ${workload.name} was ${said}; it was ${seen}`;
       const seen = (fate: 'carried' | 'direct') => without(steady(life, workload, plane, fate), blurred);
       return [
-        ...common(seen('carried'), union(periods.filter(isLapse))).map(text('not carried', 'carried')),
+        ...common(seen('carried'), union(...lapses)).map(text('not carried', 'carried')),
         ...without(seen('direct'), neverRouted(life, workload), union(periods.filter(admitsPlaintext))).map(
           text('not direct', 'direct'),
         ),
@@ -207,9 +223,9 @@ export const VERDICT_RULES: Rules = {
   ],
   'the history agrees with the witnesses': (life) => {
     const isKnown = (said: Said) =>
-      (
-        life.plan.workloads.find(({ name }) => name === said.workload) ?? workloadOf(life.plan, said.service)
-      ).services.every(({ entry }) => !touches(life.blurred(entry), said));
+      carriersOf(
+        life.plan.workloads.find(({ name }) => name === said.workload) ?? workloadOf(life.plan, said.service),
+      ).every(({ entry }) => !touches(life.blurred(entry), said));
     return [
       ...periodsAgainstWitnesses(life),
       ...againstWitnesses(life, life.past.ways.filter(isKnown), true),
@@ -227,7 +243,8 @@ export const VERDICT_RULES: Rules = {
       const isOmitted = ({ cause, until }: Period) =>
         cause === 'no_route' && (isVerdict || (said.question === 'status --at' && until === FOREVER));
       const whole = listOf(then.filter((one) => !isOmitted(one)));
-      const isUnrouted = isVerdict && said.claims.some(({ cause }) => cause === 'no_route');
+      const isUnrouted =
+        isVerdict && said.claims.some(({ cause }) => ['no_route', 'no_service'].includes(cause));
       const isSame = listOf(said.claims) === whole || isUnrouted || isAboutLocal(said);
       return isSame ? [] : `${saidText(life, said)}, but the whole history says ${whole || 'carried'}`;
     }),

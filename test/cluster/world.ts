@@ -118,6 +118,17 @@ export async function inForce(
     });
 }
 
+/** The host says that it has applied every service that enters there. */
+export async function servicesApplied(
+  cluster: Pick<Cluster, 'request' | 'peers'>,
+  host: Site,
+): Promise<boolean> {
+  const { services } = await call<Answer<'GET /v1/services'>>(cluster, host, 'GET', '/v1/services');
+  return services
+    .filter(({ source_peer_id }) => source_peer_id === cluster.peers[host])
+    .every(({ status }) => [status.firewall, status.tproxy].every(({ state }) => state === 'applied'));
+}
+
 /** Resolves once the site and its partners have the services of the head office. */
 export async function caughtUp(cluster: Api, site: Site): Promise<void> {
   for (const one of servicesOf(cluster.plan))

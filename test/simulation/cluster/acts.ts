@@ -24,6 +24,7 @@ export function actsOf(world: World, replace: Acts['replace']): Omit<Acts, 'boot
     start: on((host) => host.start()),
     restart: on((host) => host.stop(true).then(() => host.start())),
     cut: async (lines) => world.network.fail(lines),
+    part: async (a, b) => world.network.fail([`${a} ${b}`]),
     closePorts: async (site, ports) =>
       world.network.fail(
         (['udp', 'carrier'] as const).filter((port) => ports[port]).map((port) => `${port} ${site}`),

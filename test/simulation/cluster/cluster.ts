@@ -9,6 +9,7 @@ import { createLicenseRoot, issueLicense } from '../../../src/identity/license.t
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
 import { networksOf, routesOf } from '../../cluster/plan.ts';
+import { withPlannedNames } from '../../cluster/renames.ts';
 import { call as callOnce } from '../../cluster/world.ts';
 import { actsOf } from './acts.ts';
 import type { Host } from './host.ts';
@@ -128,6 +129,12 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
       const { services } = await call(site, 'POST', '/v1/sites/join', { networks: networksOf(plan, site) });
       for (const { id, name } of services) ids[name] = id;
     }
+    if (plan.layout === undefined) return;
+    const { standby, link } = plan.layout;
+    await call('hq', 'PUT', `/v1/peers/${peers[standby]}`, { role: 'full' });
+    await call('hq', 'POST', '/v1/sites/connect', { standby_hub: standby });
+    await call('hq', 'POST', '/v1/sites/link', { sites: link });
+    for (const { id, name } of (await call('hq', 'GET', '/v1/services')).services) ids[name] = id;
   }
 
   async function createServices(): Promise<void> {
@@ -159,14 +166,21 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
   return {
     plan,
     ids,
+    formerIds: {},
     peers,
     siteOfPeer,
     laptop: await call('hq', 'POST', '/v1/credentials', { name: 'laptop' }),
     acts: { ...actsOf(world, setUp), bootstrap, join: joinOnce },
     now: world.now,
     sleep: world.sleep,
-    request,
-    arctic: (site, ...argv) => arctic(world.host(site), argv),
+    async request(site, method, path, options) {
+      const answer = await request(site, method, path, options);
+      return options?.isVerbatim ? answer : { ...answer, text: withPlannedNames(answer.text) };
+    },
+    async arctic(site, ...argv) {
+      const result = await arctic(world.host(site), argv);
+      return { ...result, stdout: withPlannedNames(result.stdout) };
+    },
     witnessed: world.traffic.witnessed,
   };
 }

@@ -7,6 +7,7 @@ import { call, run } from '../../cluster/world.ts';
 import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../virtual-clock.ts';
 import { withSimulatedCluster } from './cluster.ts';
+import { LAYOUT_PLAN } from './plans.ts';
 import { traceOf } from './trace.ts';
 
 const lan = { hq: 1, dr: 2, paris: 3, rome: 4, oslo: 5 };
@@ -136,3 +137,22 @@ for (const seed of seeds('1'))
       );
     }),
   );
+
+await t.test("a hub whose route to a branch leads back to the other hub blocks that branch's traffic", (t) =>
+  withSimulatedCluster(LAYOUT_PLAN, 1, async (cluster) => {
+    await run(cluster, 'hq', 'services', 'delete', 'dr-paris', '--yes');
+    await cluster.sleep(2_000);
+    await cluster.acts.part('hq', 'paris');
+    await cluster.sleep(LEAVES_MS);
+    for (const from of ['hq', 'dr']) {
+      const { ways, readable } = cluster.witnessed(
+        LAYOUT_PLAN.workloads.find(({ name }) => name === `${from} to paris`),
+      );
+      const last = ways.filter(({ until }) => until === cluster.now()).map(({ sites }) => sites);
+      t.strictSame(
+        { last, readable },
+        { last: Array(2).fill(from === 'hq' ? 'hq dr' : 'dr hq'), readable: [] },
+      );
+    }
+  }),
+);

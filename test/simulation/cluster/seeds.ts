@@ -9,6 +9,7 @@ import type { Test } from 'tap';
 import { ADDRESS_STEPS } from '../../cluster/address-steps.ts';
 import type { Plan } from '../../cluster/contract.ts';
 import { JOIN_STEPS } from '../../cluster/join-steps.ts';
+import { LAYOUT_STEPS } from '../../cluster/layout-steps.ts';
 import { live } from '../../cluster/live.ts';
 import { drawSchedule, plannedText, type Schedule } from '../../cluster/schedule.ts';
 import { SITE_STEPS } from '../../cluster/site-steps.ts';
@@ -17,7 +18,7 @@ import { withSimulatedCluster } from './cluster.ts';
 
 const SHOWN = 5;
 const DRAWN_STEPS = 6;
-const steps = { ...STEPS, ...JOIN_STEPS, ...SITE_STEPS, ...ADDRESS_STEPS };
+const steps = { ...STEPS, ...JOIN_STEPS, ...SITE_STEPS, ...ADDRESS_STEPS, ...LAYOUT_STEPS };
 
 /** A quiet day costs as much as a hundred other seeds. */
 export const { 'leave the cluster alone': _, ...SHORT_STEPS } = steps;

@@ -1,4 +1,5 @@
 /** The clients of the simulated cluster, and their record. Traffic flows evenly, so only the moments at which its way changes cost time. */
+import { exitsOf } from '../../../src/engines/tproxy/outages.ts';
 import type { Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
 import type { Host, World } from './contract.ts';
 import { type Hop, type Trace, traceOf } from './trace.ts';
@@ -28,11 +29,20 @@ const accountsOf = ({ hops, packet }: Trace) =>
     [exit, { serviceId, peerId: entry.peerId, side: 'exit', packet }],
   ]);
 
+/** services.md: the deletion of a service or its exit resets its connections. A relay without peers has no configuration yet. */
+function isWithdrawn({ entry, exit, serviceId }: Hop): boolean {
+  const config = entry.run?.relay?.config();
+  if (!config?.peers.length) return false;
+  return !config.entries.some((one) => one.serviceId === serviceId && exitsOf(one).includes(exit.peerId));
+}
+
 function createClient(world: World, workload: Workload) {
   const entry = world.host(workload.services[0].entry);
   const fates: Record<Plane, Open<Witnessed['fates'][Plane][number]>[]> = { tcp: [], udp: [] };
   const [readable, stalls]: Open<Span>[][] = [[], []];
+  const ways: Record<Plane, Open<Witnessed['ways'][number]>[]> = { tcp: [], udp: [] };
   const resets: number[] = [];
+  const bytesAt: Record<string, number> = {};
   let traces: { trace: Trace; accounts: [Host, Account][] }[] = [];
   let connection: Connection | undefined;
   let bytes = 0;
@@ -73,7 +83,8 @@ function createClient(world: World, workload: Workload) {
       if (trace.fate === 'carried') connection = { trace, generations };
       return;
     }
-    const reason = reasonToReset(connection, now);
+    const isDeleted = connection.trace.hops.some(isWithdrawn);
+    const reason = isDeleted ? 'deleted' : reasonToReset(connection, now);
     const moves = connection.trace.hops.every(({ entry, exit, serviceId }) => {
       const service = entry.run?.relay?.config()?.entries.find((one) => one.serviceId === serviceId);
       return entry.run?.relay?.peers.get(exit.peerId)?.deliversFor(service);
@@ -82,7 +93,7 @@ function createClient(world: World, workload: Workload) {
     if ((moves || reason) && now - waitsSince > STALL_MS) stalls.push({ from: waitsSince, until: now });
     connection.waitsSince = moves ? undefined : waitsSince;
     if (reason === undefined) return;
-    for (const [host, account] of accountsOf(connection.trace))
+    for (const [host, account] of isDeleted ? [] : accountsOf(connection.trace))
       if (host.generation === connection.generations.get(host))
         host.run?.relay?.broken(account, `reset: ${reason}`);
     resets.push(now);
@@ -104,6 +115,8 @@ function createClient(world: World, workload: Workload) {
           .map(({ trace }) => trace)
           .filter(({ packet }) => packet.protocol === plane);
         extend(fates[plane], now, { fate: four.fate === six.fate ? four.fate : 'mixed', exit: four.exit });
+        const sites = [entry, ...four.hops.map(({ exit }) => exit)].map(({ site }) => site).join(' ');
+        extend(ways[plane], now, { plane, sites });
       }
       extend(readable, now, traces.some(({ trace }) => trace.fate === 'direct') ? {} : undefined);
       followConnection(now);
@@ -112,8 +125,11 @@ function createClient(world: World, workload: Workload) {
       for (const { trace, accounts } of traces) {
         const { protocol } = trace.packet;
         for (const [host, elements] of trace.counted) host.tally(elements, ms * PACKETS_PER_MS[protocol]);
-        for (const [{ run }, account] of accounts)
+        for (const [{ run, site }, account] of accounts) {
           run?.[protocol === 'tcp' ? 'relay' : 'tunnel']?.carried(account, ms * BYTES_PER_MS[protocol]);
+          const key = `${account.serviceId} ${site}`;
+          bytesAt[key] = (bytesAt[key] ?? 0) + 2 * ms * BYTES_PER_MS[protocol];
+        }
         if (accounts.length > 0) bytes += 2 * ms * BYTES_PER_MS[protocol];
       }
     },
@@ -123,11 +139,13 @@ function createClient(world: World, workload: Workload) {
       const { waitsSince = now } = connection ?? {};
       return {
         fates: { tcp: closed(fates.tcp), udp: closed(fates.udp) },
+        ways: closed([...ways.tcp, ...ways.udp]),
         readable: closed(readable),
         resets: [...resets],
         stalls: [...stalls, ...(now - waitsSince > STALL_MS ? [{ from: waitsSince, until: now }] : [])],
         wrong: [],
         carriedBytes: { least: bytes, most: bytes },
+        bytesAt: { ...bytesAt },
       };
     },
   };
