@@ -15,7 +15,7 @@ import { arcticCommand, operatorEnvironment } from '../lab/agent.ts';
 import { publishArguments, publishConsole } from '../lab/console-address.ts';
 import { createLab, type Lab, ROOT } from '../lab/lab.ts';
 import { keptLabs } from '../lab/namespaces.ts';
-import { arcticJson, type DemoState, directoriesOf, LINES, longLink, OFFICES } from './scene.ts';
+import { arcticJson, type DemoState, directoriesOf, LINES, LONG_LINK, OFFICES } from './scene.ts';
 import { STEPS } from './steps.ts';
 
 const LOG_TAIL = 25;
@@ -111,13 +111,12 @@ async function main(): Promise<void> {
     say(`Note: an earlier lab, ${prefix}, still stands; node --import=tsx ops/lab/remove.ts ${prefix}`);
 
   say('Arctic: the head office hq, and the branches paris and rome. Each host is a network namespace.');
-  const link = longLink();
   const lab = await createLab({
     agents: OFFICES,
     uplinks: { paris: LINES.map(() => 'wire') },
-    ...(link && { link }),
+    link: LONG_LINK,
   });
-  const state: DemoState = { lab, link, directRate: 0, sha256: '' };
+  const state: DemoState = { lab, directRate: 0, sha256: '' };
   let result: Awaited<ReturnType<typeof showAll>>;
   try {
     result = await showAll(state);

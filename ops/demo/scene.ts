@@ -1,6 +1,6 @@
 /** What the steps of the demo share: hosts, traffic, and what the agents and the system's own tools say of them. */
 import { createHash } from 'node:crypto';
-import { accessSync, constants, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { shellWord } from '../../cli/output/shell-word.ts';
@@ -20,21 +20,10 @@ export const LINES = ['wan0', 'wan1'] as const;
 export type Line = (typeof LINES)[number];
 
 /** Such as between two continents: 100 ms there and back, one packet in a hundred lost. */
-const LONG_LINK: LinkOptions = { rateMbit: 100, delayMs: 50, lossPercent: 1, queueMs: 50 };
-
-/** The emulated link needs /dev/net/tun; without it (some containers) the hosts are joined by a plain wire. */
-export function longLink(): LinkOptions | undefined {
-  try {
-    accessSync('/dev/net/tun', constants.R_OK | constants.W_OK);
-    return LONG_LINK;
-  } catch {
-    return undefined;
-  }
-}
+export const LONG_LINK: LinkOptions = { rateMbit: 100, delayMs: 50, lossPercent: 1, queueMs: 50 };
 
 export interface DemoState {
   readonly lab: Lab;
-  readonly link: LinkOptions | undefined;
   /** Megabits a second without Arctic. */
   directRate: number;
   sha256: string;

@@ -16,6 +16,7 @@ import {
   expect,
   FILE_BYTES,
   fetchFile,
+  LONG_LINK,
   measureRate,
   OFFICES,
   PORT,
@@ -32,7 +33,7 @@ const withoutArctic: Step = {
   does: 'Serves random bytes from an ordinary host (cubic) and measures a download with curl; no agent runs yet.',
   proves: 'the path works without Arctic, as slowly as TCP does on it.',
   async run(state) {
-    const { lab, link } = state;
+    const { lab } = state;
     const { directory } = lab.host('server');
     const file = join(directory, 'file.bin');
     const script = join(directory, 'serve.mjs');
@@ -73,10 +74,8 @@ createServer((request, response) => {
       fetched.seenFrom === lab.host('client').address.ipv4,
       `the server saw ${fetched.seenFrom}, not the client`,
     );
-    const path =
-      link === undefined
-        ? 'a plain wire: without /dev/net/tun there is no emulated link here, and nothing to accelerate'
-        : `${link.rateMbit} Mbit/s, ${2 * link.delayMs} ms there and back, ${link.lossPercent} % loss`;
+    const { rateMbit, delayMs, lossPercent } = LONG_LINK;
+    const path = `${rateMbit} Mbit/s, ${2 * delayMs} ms there and back, ${lossPercent} % loss`;
     return [`the path: ${path}`, describe(fetched), rateText(state.directRate)];
   },
 };
@@ -108,7 +107,7 @@ const accelerated: Step = {
   does: 'Measures the same download over the same path, then fetches 20 MiB; client and server know nothing of Arctic.',
   proves: 'the bytes went through both engines, the server sees the client, and not one bit changed.',
   async run(state) {
-    const { lab, link } = state;
+    const { lab } = state;
     const rate = await measureRate(lab);
     const hosts = ['paris', 'hq'];
     const before = await Promise.all(hosts.map((host) => engineBytes(lab, host)));
@@ -127,7 +126,7 @@ const accelerated: Step = {
     const times = rate / state.directRate;
     return [
       rateText(rate),
-      ...(link === undefined ? [] : [`${times.toFixed(1)} times the rate without Arctic`]),
+      `${times.toFixed(1)} times the rate without Arctic`,
       describe(fetched),
       `bytes counted by the engines: ${hosts.map((host, index) => `${host} ${carried[index]}`).join(', ')}`,
       `sha256 ${fetched.sha256}, as served`,

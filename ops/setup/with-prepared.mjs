@@ -2,7 +2,7 @@
 // The lab needs network namespaces. Without root it is put into an unprivileged user namespace with its own network,
 // mounts and processes, where it is root over what it makes itself and over nothing else.
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { prepareOrExplain } from './prepare.mjs';
@@ -40,6 +40,20 @@ function whyForbidden() {
     return 'AppArmor restricts them (kernel.apparmor_restrict_unprivileged_userns is 1)';
   }
   return 'unshare(2) refuses (a container runtime or a security module stands in the way)';
+}
+
+/** The demo's tunnels and its emulated link are TUN devices. Undefined if this user can make them. */
+function tunFault() {
+  try {
+    closeSync(openSync('/dev/net/tun', 'r+'));
+    return undefined;
+  } catch ({ code }) {
+    const remedy =
+      code === 'EACCES' && process.getuid?.() !== 0
+        ? 'Run it as root: sudo npm run demo'
+        : "As root, run 'modprobe tun'. In a container, pass the device in.";
+    return `The demo needs /dev/net/tun, and cannot open it (${code}).\n${remedy}`;
+  }
 }
 
 /** The process to signal behind `unshare --fork`, which itself ignores signals while it waits. */
@@ -91,6 +105,12 @@ async function main([mode, separator, ...command]) {
   if (mode === undefined || separator !== '--' || command.length === 0) {
     say('usage: with-prepared.mjs check|build|test|demo -- command [argument...]');
     process.exitCode = 2;
+    return;
+  }
+  const fault = mode === 'demo' && process.platform === 'linux' ? tunFault() : undefined;
+  if (fault !== undefined) {
+    say(fault);
+    process.exitCode = 1;
     return;
   }
   const prepared = await prepareOrExplain(mode);
