@@ -28,6 +28,7 @@ export interface Facts {
   readonly kernel?: KernelFacts;
   readonly lockedSysctls?: readonly LockedSysctl[];
   readonly bypassedRules?: readonly SkippedRule[];
+  readonly closedLans?: readonly ClosedLan[];
   /** Rules that add flows to a flowtable. */
   readonly offloadingRules?: readonly Omit<PortRule, 'ports'>[];
   /** Destination NAT in prerouting that the dials of this exit miss. */
@@ -198,6 +199,14 @@ export interface FirewallObstacle {
   readonly chain: string;
   readonly refuses: 'captured connections' | 'traffic of tunnels' | 'replies to carried traffic';
   /** They let that traffic pass. */
+  readonly steps: readonly Step[];
+}
+
+/** An interface with networks of this site, which the firewall keeps from the other sites. */
+export interface ClosedLan {
+  readonly device: string;
+  readonly networks: readonly string[];
+  /** They open it. */
   readonly steps: readonly Step[];
 }
 

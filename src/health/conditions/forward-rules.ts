@@ -45,6 +45,20 @@ export const FIREWALL_OBSTRUCTS: Condition = {
     })),
 };
 
+export const LAN_CLOSED: Condition = {
+  code: 'host-firewall-closes-lan',
+  severity: 'info',
+  area: 'kernel',
+  summary: "This host's firewall keeps one LAN of its site from the other sites.",
+  symptoms: ['Connection timeout'],
+  detect: ({ closedLans }) =>
+    closedLans?.map(({ device, networks, steps }) => ({
+      subject: device,
+      text: `the firewall blocks all TCP between ${device} (${some(networks)}) and the other sites.`,
+      steps,
+    })),
+};
+
 export const FORWARD_RULES_BYPASSED: Condition = {
   code: 'host-forward-rules-bypassed',
   severity: 'warning',

@@ -7,6 +7,7 @@ import {
   FIREWALL_OBSTRUCTS,
   FLOWTABLE,
   FORWARD_RULES_BYPASSED,
+  LAN_CLOSED,
   TRANSLATION_MISSED,
 } from './forward-rules.ts';
 import { of } from './of-facts.ts';
@@ -331,6 +332,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       })),
   },
   FIREWALL_OBSTRUCTS,
+  LAN_CLOSED,
   FLOWTABLE,
   FORWARD_RULES_BYPASSED,
   TRANSLATION_MISSED,

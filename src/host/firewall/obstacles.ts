@@ -1,7 +1,7 @@
 /** Finds the rules that stop carried traffic, by following the packets of each route's clients. Pure. */
 
 import { groupBy } from '../../../events/group-by.ts';
-import type { FirewallObstacle, FirewallProgram } from '../../health/facts.ts';
+import type { ClosedLan, FirewallObstacle, FirewallProgram } from '../../health/facts.ts';
 import type { NftTable } from '../../kernel/contract.ts';
 import { word } from '../../kernel/rule-walk/bits.ts';
 import type { Refusal, Walk } from '../../kernel/rule-walk/chains.ts';
@@ -10,10 +10,10 @@ import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { inTurn, walk } from '../../kernel/rule-walk/walk.ts';
 import { PRIORITY } from '../../rules/hooks.ts';
 import { MARK } from '../../rules/state.ts';
-import { type Crossing, firstPacket } from './crossings.ts';
+import { type Crossing, firstPacket, type Lan } from './crossings.ts';
 import { namesTunnels, programOf, ruleName, tableName } from './names.ts';
 import type { Openings } from './openings.ts';
-import { admitArrivals, admitCaptured, forwardTunnels } from './remedies.ts';
+import { admitArrivals, admitCaptured, forwardLan, forwardTunnels } from './remedies.ts';
 import {
   type CarriedRoute,
   endOf,
@@ -238,4 +238,21 @@ export function findObstacles(host: Host, gateway: Gateway) {
       isClosed('inward') ||
       (going('transit').length === crossings.length && isClosed('transit')));
   return { obstacles, stopsClients };
+}
+
+/** The interfaces of a site's networks on which no TCP gets out or in. One that was added after setup has no rules yet. */
+export function closedLans(host: Host, lans: readonly Lan[], crossings: readonly Crossing[]): ClosedLan[] {
+  return [...groupBy(lans, ({ link }) => link.name)].flatMap(([device, all]) => {
+    const own = crossings.filter(({ arrival, departure }) => [arrival.name, departure.name].includes(device));
+    const refusal = refusalOf(own, (one) => walkForward(host, one, true, 'all'));
+    const [first] = all;
+    if (refusal === undefined || first === undefined) return [];
+    const networks = all.map(({ cidr }) => cidr);
+    const program = forwardingProgram(host, refusal.table, own);
+    return {
+      device,
+      networks,
+      steps: forwardLan(host, refusal, program, { link: first.link, cidrs: networks }),
+    };
+  });
 }

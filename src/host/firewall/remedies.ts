@@ -7,7 +7,7 @@ import { MARK } from '../../rules/state.ts';
 import type { Interface } from './crossings.ts';
 import { connectZones, permanently, zoneOf } from './firewalld.ts';
 import { iptablesOf, programOf, tableName } from './names.ts';
-import type { Openings } from './openings.ts';
+import type { Opening, Openings } from './openings.ts';
 import type { Port } from './traffic.ts';
 
 /** A match in the words of both programs. */
@@ -110,6 +110,23 @@ export function forwardTunnels(
     [`oifname arctun* ${ESTABLISHED[0]}`, `-o arctun+ ${ESTABLISHED[1]}`],
   ];
   return program === 'Docker' ? dockerSteps(matches, text) : accepting(refusal, matches, undefined, text);
+}
+
+/** Connects one more LAN. The commands for firewalld and Docker set up all LANs at once, so they cannot add one. */
+export function forwardLan(
+  host: Host,
+  refusal: Place,
+  program: FirewallProgram | undefined,
+  lan: Opening,
+): readonly Step[] {
+  const text = 'Unless it must stay closed, connect it with the tunnels.';
+  if (program === 'firewalld' || program === 'Docker')
+    return [
+      asRoot(`${text} Give it the ${program} rules of the other LANs; see firewalls.md in the manual.`),
+    ];
+  return forwardTunnels(host, refusal, program, { open: [lan], undecided: [] }).map((one, index) =>
+    index === 0 ? { ...one, text } : one,
+  );
 }
 
 /** The command that opens the agent's ports to the peers. Undefined unless ufw or firewalld manages the table. */

@@ -9,7 +9,7 @@ import { isOwnLink } from '../snapshot.ts';
 import { crossingsOf, type Lan } from './crossings.ts';
 import { offloadingRules, skippedRules } from './forward-rules.ts';
 import { readLans } from './lans.ts';
-import { findObstacles } from './obstacles.ts';
+import { closedLans, findObstacles } from './obstacles.ts';
 import { openingsOf } from './openings.ts';
 import { closedInputs, ownPorts } from './ports.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
@@ -42,7 +42,9 @@ export interface Configuration {
 }
 
 export interface Survey
-  extends Required<Pick<Facts, 'bypassedRules' | 'offloadingRules' | 'missedTranslations' | 'ownPorts'>> {
+  extends Required<
+    Pick<Facts, 'bypassedRules' | 'closedLans' | 'offloadingRules' | 'missedTranslations' | 'ownPorts'>
+  > {
   readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles'>;
   /** The obstacles leave no way for a client's TCP. */
   readonly stopsClients: boolean;
@@ -154,6 +156,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
       stopsClients,
       undecidedLans: openings.undecided,
       bypassedRules: applies ? [] : skippedRules(host, skipping),
+      closedLans: applies && siteNetworks && obstacles.length === 0 ? closedLans(host, lans, crossings) : [],
       offloadingRules: offloadingRules(host),
       missedTranslations: missedTranslations(host, routes),
       ownPorts: ownPorts(host, routes, listening),

@@ -105,6 +105,16 @@ t.test('the remedy opens neither the uplink nor a LAN that is kept from another'
   t.strictSame((await look()).kernel.obstacles, []);
 });
 
+t.test('a LAN of the site without rules is named, and its remedy opens it', async (t) => {
+  await load('forward', `policy drop; ${ESTABLISHED}`);
+  t.strictSame((await look()).closedLans, [], 'an obstacle already says that all are closed');
+  await load('forward', `policy drop; ${ESTABLISHED}; iifname lan0 oifname "arctun*" tcp dport 443 accept`);
+  const { closedLans } = await look();
+  t.match(closedLans, { length: 1, 0: { device: 'guest0', networks: ['10.1.9.0/24'] } });
+  await sh(commandOf(closedLans[0]));
+  t.strictSame((await look()).closedLans, []);
+});
+
 t.test("Docker's remedy uses DOCKER-USER, unless that would override a rule in FORWARD", async (t) => {
   await sh(`nft flush ruleset; iptables -N DOCKER-USER; iptables -A DOCKER-USER -j RETURN
     iptables -A FORWARD -j DOCKER-USER; iptables -A FORWARD -i lan0 -o guest0 -j ACCEPT; iptables -P FORWARD DROP`);
