@@ -61,6 +61,12 @@ function place(address: string, gateway: string, networks: readonly LocalNetwork
       EXIT.general,
       `${address} is in no network of ${gateway}, which has ${networks.map(({ cidr }) => cidr).join(', ') || 'none'}. Correct the address, or give ${gateway} an address of its own in that LAN.`,
     );
+  // An interface lists its own IPv4 address before those that keepalived has added.
+  if (lan.address === address && !address.includes(':'))
+    throw new Failure(
+      EXIT.general,
+      `${address} is ${gateway}'s own address on ${lan.interface}. keepalived would remove it, and cut ${gateway} off from that LAN. In its network configuration, replace the address with a free one of ${lan.cidr}. Then run this command again.`,
+    );
   return { cidr: `${address}/${lan.cidr.split('/')[1]}`, device: lan.interface };
 }
 
@@ -123,16 +129,20 @@ export const keepalived: Run = async (context, input) => {
       const isHere = isAsked && client.forwardedTo === undefined && /^(localhost|127\.|\[::1\])/.test(host);
       const api = isHere ? host : `localhost:${splitAddress(address).port}`;
       const placed = [...new Set(addresses)].map((one) => place(one, name, networks));
-      return { isHere, api, text: configuration(api, placed) };
+      return { isHere, api, placed, text: configuration(api, placed) };
     }),
   );
-  const [{ isHere, api, text }] = files as [(typeof files)[number]];
+  const [{ isHere, api, placed, text }] = files as [(typeof files)[number]];
   const names = wanted.map(({ name }) => name).join(' and ');
   if (files.some((one) => one.text !== text))
     throw usageFailure(
       `${names} need different files, because their interfaces or ports differ. Choose one with --gateway, or run this command on each of them.`,
     );
   context.terminal.data(`# /etc/keepalived/keepalived.conf of ${printable(names)}\n${text}`);
+  const [{ cidr, device }] = placed as [SharedAddress];
+  context.terminal.note(
+    `Note: the firewall of each gateway must accept VRRP. With ufw, run:\n  ufw allow in on ${printable(shellWord(device))} to ${cidr.includes(':') ? 'ff02::12' : '224.0.0.18'}`,
+  );
   if (!isHere)
     context.terminal.note(
       printable(

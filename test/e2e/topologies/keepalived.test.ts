@@ -72,6 +72,12 @@ t.test('the shared address moves only for the faults of its gateway', { timeout:
     code: 1,
     stderr: '10.7.0.1 is in no network of a',
   });
+  t.match(await print('a', 'hq', '--also', '10.91.9.1'), {
+    code: 1,
+    stdout: /^$/,
+    stderr: "a's own address",
+  });
+  t.match((await print('a', 'hq')).stderr, 'ufw allow in on lan0 to 224.0.0.18');
   t.match(await print('paris', 'hq'), { code: 0, stdout: 'keepalived.conf of a and b', stderr: 'curl -f' });
   await within('nobody holds the address', () => reports('b', 'shared-address-unheld'));
 
