@@ -35,13 +35,15 @@ export function joinInstructions(
   const { site, reach } = invitation;
   const gateway =
     site === true ? 'the gateway of a new site' : site && `a gateway of site ${printable(site)}`;
+  // A gateway needs no reach of its own, and its replacement gets the site only when it joins.
+  const limit = reach && (replaces === undefined || reach.length > 0) ? ` that ${reachText(reach)}` : '';
   const role = reach
-    ? ` The host will be ${gateway ?? `a limited member that ${reachText(reach)}`}.`
+    ? ` The host will be ${gateway ?? `a limited member${limit}`}.`
     : ` The host will be ${gateway ? `${gateway}, and ` : ''}a full member, which may change everything.`;
   const place =
     replaces === undefined
       ? ''
-      : ` The new host takes over the services of ${printable(replaces)}, and the old peer is removed.`;
+      : ` It takes over the traffic and the settings of ${printable(replaces)}, and the old peer is removed.`;
   const text = `Run this command on the next host, as root. It works once, until ${showTime(invitation, 'expires_at')}.${role}${place}`;
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }

@@ -23,7 +23,7 @@ const FIRST_COMMANDS = [
   ['peers.read', 'status'],
   ['services.read', 'services list'],
   ['history.read', 'status'],
-  ['audit.read', 'audit export --file audit.jsonl'],
+  ['audit.read', 'audit export --all --file audit.tar.gz'],
   ['credentials.read', 'credentials list'],
 ] as const;
 

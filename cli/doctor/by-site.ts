@@ -10,7 +10,9 @@ const SITE_GAPS = "some return routes at other sites: see 'arctic doctor --detai
 export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
   if (sites === undefined) return report;
   const siteOf = new Map(sites.flatMap((site) => site.gateways.map(({ id }) => [id, site])));
-  const links = new Set(sites.flatMap((site) => site.links.map(({ service_id }) => service_id)));
+  const links = new Map(
+    sites.flatMap((site) => site.links.map(({ service_id, to_id }) => [service_id, to_id])),
+  );
   const isAnyDown = sites.some(({ state }) => state === 'down');
   const isLoss = ({ code, about }: Traced) => code === 'peer-unreachable' && siteOf.has(about?.id ?? '');
   // A branch's service to the hub also carries its connections to the sites that are down.
@@ -21,8 +23,17 @@ export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
   const isHarmless = (one: Traced) =>
     one.code === 'peer-indirect' || (isLoss(one) && one.severity === 'info');
   const isShown = (one: Traced) => !one.isOfLostSite && !isBeyondHub(one) && !isHarmless(one);
+  const reworded = (one: Traced): Traced => {
+    const to = one.code === 'service-unused' && sites.find(({ id }) => id === links.get(one.about?.id ?? ''));
+    return to
+      ? {
+          ...one,
+          text: `no client has made a TCP connection to site ${to.name} through this gateway since the agent started.`,
+        }
+      : one;
+  };
 
-  const shown = report.findings.filter(isShown);
+  const shown = report.findings.filter(isShown).map(reworded);
   // The two gateways of a lost site are one problem.
   const losses = [
     ...groupBy(shown.filter(isLoss), ({ about }) => siteOf.get(about?.id ?? '')).values(),
@@ -36,7 +47,7 @@ export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
     findings: losses,
   };
   const areas = report.areas.flatMap(({ area, state, findings: all }) => {
-    const own = all.filter((one) => isShown(one) && !isLoss(one));
+    const own = all.filter((one) => isShown(one) && !isLoss(one)).map(reworded);
     const rest: AreaReport = { area, state: stateOf(own, all.length > 0 ? 'ok' : state), findings: own };
     return area === 'peers' ? [ofSites, rest] : [rest];
   });

@@ -223,10 +223,12 @@ function roleLine(reach: Plan['reach']): string {
 /** The invitation decides both, so these lines only inform. */
 function termsLines({ secret, welcome }: Joining): readonly Line[] {
   const isUnstated = secret !== undefined && welcome?.reach === undefined;
+  // The replacement of a gateway reaches what its site does.
+  const role = welcome?.replaces && welcome.reach?.length === 0 ? 'limited' : roleLine(welcome?.reach);
   return [
-    line('role', 'Role', isUnstated ? 'as the invitation states' : roleLine(welcome?.reach)),
+    line('role', 'Role', isUnstated ? 'as the invitation states' : role),
     ...(welcome?.replaces
-      ? [line('role', 'Replaces', `${welcome.replaces}, with its services and uplinks`)]
+      ? [line('role', 'Replaces', `${welcome.replaces}, with its traffic and its settings`)]
       : []),
   ];
 }

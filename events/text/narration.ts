@@ -44,6 +44,7 @@ export const labelOf = (field: string): string =>
     .replaceAll('_', ' ');
 
 export function valueText(field: string, value: unknown, nameOf: NameOf): string {
+  if (value == null && field === 'forward_rules') return 'skip';
   if (value == null) return field === 'source_cidr' || field === 'dest_cidr' ? 'anywhere' : 'none';
   if (Array.isArray(value)) return value.map((one) => valueText(field, one, nameOf)).join(', ') || 'none';
   if (typeof value === 'object') return `(${fieldsText(value, nameOf)})`;

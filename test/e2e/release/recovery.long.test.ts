@@ -126,7 +126,7 @@ t.test('after the loss of a head office of 1.7.0', { timeout: 1_800_000 }, async
   await t.test('Enter replaces a dead branch behind NAT', async (t) => {
     await destroy('shop');
     const invited = await run('hq', 'peers invite --replace shop');
-    t.match(invited.replace(/\s+/g, ' '), /limited member that reaches .* takes over the services of shop/);
+    t.match(invited.replace(/\s+/g, ' '), /limited member that reaches .* takes over the traffic .* of shop/);
     const person = operate(host('shop').setup('--join', /sec_\S+/.exec(invited)?.[0] ?? ''));
     await person.accept(/\? Address of this host/, /no forwarded ports/);
     t.match(await person.sees(SUMMARY), /Role +limited, reaches.*\n +Replaces +shop.*\n +Name +shop/);

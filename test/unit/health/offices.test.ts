@@ -1,5 +1,6 @@
 /** The diagnosis of a head office and its branches. */
 import t from 'tap';
+import { bySite } from '../../../cli/doctor/by-site.ts';
 import { renderReport, report } from '../../../cli/doctor/report.ts';
 import { createStyle } from '../../../cli/output/style.ts';
 import { ILL, PEER, WELL } from '../../../fixtures/conditions.ts';
@@ -88,4 +89,16 @@ t.test('a dead head office is one problem at a branch', async (t) => {
   t.equal(findings.filter(({ severity }) => severity === 'critical').length, 4, 'JSON has them all');
   t.match(examine('service-direct').text, /\(on tokyo\):\n.*--on-failure reject/);
   t.match(examine('service-cut-off', 'another').text, '4 critical');
+});
+
+t.test('an unused link is told by its site', async (t) => {
+  const { findings } = evaluate({ now: 0, ...ILL['service-unused'] });
+  const links = [{ service_id: findings[0].about.id, to_id: 'P' }];
+  const sites = [
+    { id: 'H', name: 'hq', state: 'connected', gateways: [], links },
+    { id: 'P', name: 'paris', state: 'connected', gateways: [], links: [] },
+  ];
+  const told = bySite({ sites, findings, areas: [{ area: 'services', findings }], gaps: [] });
+  for (const { text } of [told.findings[0], told.areas[0].findings[0]])
+    t.match(text, 'to site paris through');
 });

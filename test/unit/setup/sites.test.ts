@@ -321,3 +321,8 @@ t.test('a head office with a private address is asked for its public one', async
   t.notOk((await agreeOnHost(script, {}, ignore, (note) => notes.push(note))).address);
   matchSnapshot(t, 'setup/public-address', `${screen}\n\n${fold(notes[0], 80)}\n`);
 });
+
+t.test('the replacement of a gateway is not told that it reaches nothing', async (t) => {
+  const { screen } = await attended(invited([OWN], { sites: undefined, replaces: 'london' }));
+  t.match(screen, /Role +limited\n +Replaces +london/);
+});
