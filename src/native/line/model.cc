@@ -15,6 +15,8 @@ constexpr double kLeastBufferUs = 6000;
 constexpr double kBufferHoldsUs = 60e6;
 // The queue that the window keeps on a line that jumps.
 constexpr int64_t kJumpyQueueUs = 45'000;
+// There the sender may exceed the expected rate by this factor. At 1 it fills a line that has sped up too late.
+constexpr double kJumpyPace = 1.25;
 // A mobile line can hold back acknowledgements for a second. After a long queue, silence more likely means that the data waits.
 constexpr int64_t kMaxSilenceUs = 1'300'000, kMaxQueueBeforeSilenceUs = 200'000, kSilenceStepUs = 20'000;
 // The window follows a growing queue on the way back by a tenth of the time that passes.
@@ -208,7 +210,7 @@ Allowance Model::Allow(int64_t now_us) const {
   if (usual_.Jumps() > 0 && now_us - reported_at_ < kMaxSilenceUs)
     allowance.until = std::min(allowance.until, now_us + kSilenceStepUs);
   if (!rivals_.Pauses(now_us))
-    allowance.pace = std::max(std::min(usual_.Jumps() * usual_.After(rate_), ceiling_.Rate()) / rate, 1.0);
+    allowance.pace = std::max(std::min(kJumpyPace * usual_.Jumps() * usual_.After(rate_), ceiling_.Rate()) / rate, 1.0);
   allowance.rate = (rivals_.Pauses(now_us) ? rivals_.paused_rate() : rate) * sent_per_arrived;
   return allowance;
 }
