@@ -19,8 +19,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'the target holds three packets more': {
     code: ['model.cc', '8) + 3 * PacketTime()', '8)'],
-    line: 'seed=8 down=8.61 up=1.72 rtt=15.8 flows=1 seconds=30 queue=506 loss=2.23 burst=1 agents=3 apart=2 from=12',
-    keeps: ['least', '>', 0.717],
+    line: 'seed=17 down=5.84 up=0.81 rtt=22.3 flows=8 seconds=30 queue=170 loss=0.166 burst=1 agents=3 apart=2 from=12',
+    keeps: ['least', '>', 0.8],
   },
   'a steady line gets a short queue': {
     code: ['model.cc', 'trims_ || searching()) return OwnTarget()', 'true) return OwnTarget()'],
@@ -107,23 +107,29 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a short queue ends a dip': {
     code: ['model.cc', 'delay_.queue() < Aim() ? usual_.After(rate_) : rate_', 'rate_'],
-    line: 'seed=47 down=6 rtt=91 queue=100 seconds=25 downCapacity=902:1,900:0,30:.1,217:1',
-    keeps: ['use', '>', 0.727],
+    line: 'seed=9 down=2.72 rtt=114 queue=100 jitter=2 seconds=25 downCapacity=1540:1.3,2122:0,276:1',
+    keeps: ['use', '>', 0.8],
+    runs: 20,
   },
   'a line that jumps gets data while its way back pauses': {
     code: ['model.cc', 'usual_.After(rate_) * Real(silence)', '0 * Real(silence)'],
     line: 'seed=38 down=8 rtt=78 queue=800 seconds=25 downCapacity=106:2.0,400:1.6,384:0.7,383:2.3,284:0.7,115:2.3,293:0.9,488:0,253:2.2,276:0.6 upCapacity=2438:1,697:0,100:1',
     keeps: ['use', '>', 0.712],
   },
+  'a line that jumps is paced above its expected rate': {
+    code: ['model.cc', 'kJumpyPace * usual_.Jumps()', 'usual_.Jumps()'],
+    line: 'seed=31 down=7 rtt=58 queue=800 seconds=25 downCapacity=372:0.2,394:1.6,191:0.2,252:1.0,101:0.6,327:2.4,184:0.2,363:0,366:0.7,265:2.2',
+    keeps: ['use', '>', 0.84],
+  },
   'a line that changes slowly keeps a narrow window': {
     code: ['usual.h', 'swing_ - 0.1', 'swing_'],
-    line: 'seed=1 down=40 up=10 rtt=60 jitter=10 loss=0.1 queue=250 flows=8 seconds=17 steps=2000:1,1500:.3,1500:.7,1000:.15,1500:.9',
-    keeps: ['delay', '<', 280],
+    line: 'seed=9 down=3.94 rtt=133 queue=300 seconds=25 downCapacity=720:0.8,182:1.5,297:1.1,700:0.9,2180:0,244:1',
+    keeps: ['waste', '<', 1.3],
   },
   'a pause of the line does not lower its mean': {
     code: ['usual.h', 'std::min(passed_us, kLongestStepUs)', 'passed_us'],
-    line: 'seed=3 down=9 rtt=43 queue=800 seconds=25 downCapacity=106:0.2,146:1.2,217:0.4,168:0.9,357:1.1,280:1.0,320:2.1,757:0,287:0.7,78:1.7',
-    keeps: ['median', '<', 269.0],
+    line: 'seed=32 down=7.27 rtt=37.1 queue=800 seconds=25 downCapacity=1970:0.5,1320:0,61:0.1',
+    keeps: ['median', '<', 200],
   },
   'the window covers the queue of the way back': {
     code: ['model.cc', '+ back + Target()', '+ 0 * back + Target()'],
@@ -224,8 +230,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'yielding to loss has an end': {
     code: ['model.cc', 'ceiling_.Yielded()', 'false'],
-    line: 'seed=59 down=3.83 up=0.882 rtt=77.1 flows=1 seconds=35 queue=277 lossAt=8 lossThen=10.5 from=10',
-    keeps: ['use', '>', 0.664],
+    line: 'seed=19 down=5.47 up=0.82 rtt=23.3 flows=1 seconds=30 queue=156 loss=0.32 burst=1 lossAt=8 lossThen=13.3 from=10',
+    keeps: ['use', '>', 0.75],
     runs: 20,
   },
   'gross loss means another line': {
@@ -255,13 +261,15 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'an alarm weakens the estimate of the loss': {
     code: ['loss.h', 'std::max(3 * burst_, 300 * own_.share())', 'HUGE_VAL'],
-    line: 'seed=30 down=19.7 up=4.01 rtt=180 flows=8 seconds=35 police=275 lossAt=8 lossThen=5.54 from=10',
-    keeps: ['use', '>', 0.555],
+    line: 'seed=31 down=6.8 up=2.04 rtt=298 flows=1 seconds=16 queue=469 lossAt=4.08 lossThen=16.7 from=10',
+    keeps: ['use', '>', 0.755],
+    runs: 40,
   },
   'the loss of a search that overshot is forgotten': {
-    code: ['loss.h', 'HUGE_VAL, load == Load::kFirst', 'HUGE_VAL, false'],
+    code: ['loss.h', 'kAfterAlarm, load == Load::kFirst', 'kAfterAlarm, false'],
     line: 'seed=6 down=2.94 up=2.02 rtt=173 flows=1 seconds=30 police=98.7 jitter=15.7 loss=0.825 burst=1 agents=3 apart=2 from=12',
     keeps: ['waste', '<', 1.67],
+    runs: 20,
   },
   'far less loss replaces the estimate': {
     code: ['loss.h', 'block_.share() < own() / 2', 'false'],
@@ -280,9 +288,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   "the lower of two remainders is the others' queue": {
     code: ['rivals.h', 'std::exchange(last_rest_, pause_.rest)', 'pause_.rest'],
-    line: 'seed=26 down=7.06 up=3.52 rtt=466 flows=8 seconds=30 queue=559 jitter=20 loss=0.0395 burst=1 agents=3 apart=2 from=12',
-    keeps: ['median', '<', 126.0],
-    runs: 20,
+    line: 'seed=11 down=4.28 up=2.68 rtt=588 flows=1 seconds=30 queue=807 agents=3 apart=2 from=12',
+    keeps: ['least', '>', 0.6],
+    runs: 40,
   },
   "other users' queue is not ours": {
     code: ['model.cc', 'std::min(rivals_.foreign(), own)', '0'],
@@ -297,9 +305,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a pause does not measure the line': {
     code: ['model.cc', 'rivals_.Pauses(sent_at)', 'false'],
-    line: 'seed=29 down=3.08 up=1.19 rtt=524 flows=1 seconds=35 queue=500 cubics=1 begin=0 from=10',
-    keeps: ['use', '>', 0.446],
-    runs: 100,
+    line: 'seed=4 down=2.25 up=2.65 rtt=207 flows=1 seconds=35 queue=851 cubics=3 begin=0 from=10',
+    keeps: ['use', '>', 0.38],
+    runs: 40,
   },
   'a pause ends when the queue is empty': {
     code: ['rivals.h', 'IsEmpty(pause_.rest, sight)) pause_', 'false) pause_'],
@@ -318,8 +326,9 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a doubtful pause is repeated soon': {
     code: ['rivals.h', 'again = doubtful_', 'again = false'],
-    line: 'seed=104 down=3.33 up=0.76 rtt=230 flows=8 seconds=35 queue=181 jitter=20 cubics=1 begin=5 from=10',
-    keeps: ['use', '>', 0.524],
+    line: 'seed=32 down=3.55 up=2.98 rtt=14.1 flows=1 seconds=15 queue=873 cubics=1 begin=0 from=10',
+    keeps: ['use', '>', 0.31],
+    runs: 40,
   },
   'the queue behind a floor starts no further pause': {
     code: ['rivals.h', 'Floor(now) > 0 ? pause_.queue : 0', '0'],
