@@ -321,8 +321,8 @@ export const RULES: Readonly<Record<string, Rule>> = {
   },
   'a queue that a lower rate leaves starts a pause': {
     code: ['rivals.h', 'stuck = excess &&', 'stuck = false &&'],
-    line: 'seed=10 down=17.5 up=4.14 rtt=359 flows=8 seconds=35 police=213 jitter=20 rerouteAt=6 longer=193 from=12',
-    keeps: ['use', '>', 0.594],
+    line: 'seed=21 down=4.63 up=4.29 rtt=149 flows=8 seconds=30 queue=582 jitter=4.7 loss=0.0725 burst=1 rerouteAt=6 longer=193 from=12',
+    keeps: ['use', '>', 0.8],
   },
   'a doubtful pause is repeated soon': {
     code: ['rivals.h', 'again = doubtful_', 'again = false'],
