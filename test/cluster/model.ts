@@ -321,9 +321,15 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       common(uses(service, exit).may, sites.refuses({ service, exit }, workload).may),
     );
     const former = sites.blocks(service.entry, workload.toVlan);
+    // behavior.md: an exit that keeps its clients' addresses blocks other protocols to them, also while the reverse service is bypassed.
+    const reverse =
+      plan.vlans && plane === 'udp'
+        ? servicesOf(plan).filter(({ exits }) => exits.includes(service.entry))
+        : [];
     return {
       direct: union(direct, without(unrouted.may, former.must)),
       blocked: union(
+        common(direct, union(...reverse.map((one) => rejects(one).may))),
         former.may,
         without(union(blocked, ...refused), unrouted.must),
         common(unrouted.may, hosts.catchingUp(service.entry)),
