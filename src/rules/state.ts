@@ -71,7 +71,7 @@ export const LABELS = {
   tunneled: [117, ['capture', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** A hub has led it from one tunnel into another, and would otherwise hide its client. */
   onward: [118, ['tunnel'], ['tunnel']],
-  /** A program of this host has begun it, through a tunnel. */
+  /** A program of this host has begun it, through a tunnel or the relay. */
   own: [119, ['guard'], ['guard']],
   /** The relay has dialed it to a server. */
   dial: [120, ['guard'], ['capture', 'guard', 'tunnel']],

@@ -16,6 +16,7 @@ import {
   matchFamily,
   matchLocalDestination,
   matchLocalSource,
+  matchMark,
   notInSet,
   renewInSet,
   setCtLabel,
@@ -23,7 +24,7 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { isOriginal, isReply, matchCtKind, notAnError, sentByThisHost } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
-import { intoTunnel, outOfTunnel } from '../shared/shortcuts.ts';
+import { intoTunnel, otherThanTcp, outOfTunnel } from '../shared/shortcuts.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
 import { fromEntry, passOpeners } from './known-clients.ts';
 
@@ -79,24 +80,46 @@ const repliedChain: NftChain = {
   ]),
 };
 
-/** For postrouting at an entry, whose programs often speak from an address that a provider has lent it. */
-export const labelOwnFlow: NftRule = {
-  comment: 'a new flow of this host',
+const labelOwn = (comment: string, when: readonly NftExpression[]): NftRule => ({
+  comment,
   expressions: [
     ...sentByThisHost,
-    ...intoTunnel,
     ...matchCtStatus({ confirmed: false }),
     ...notAnError,
-    ...matchLocalSource('=='),
+    ...when,
     ...setCtLabel(LABEL.own),
   ],
-};
+});
 
-/** For a packet that leaves by no tunnel. */
-export const dropOwnReply: NftRule = {
-  comment: 'a reply for an address that this host has lost',
-  expressions: [...outOfTunnel, ...matchCtLabel(LABEL.own), verdict('drop')],
-};
+/** For postrouting at an entry, whose programs often speak from an address that a provider has lent it. */
+export const labelOwnFlow: readonly NftRule[] = [
+  // Not by its source, because an IPv6 socket keeps sending from an address that is gone.
+  labelOwn('a new flow of this host', [...intoTunnel, ...otherThanTcp]),
+  // The relay speaks for other hosts too.
+  labelOwn('a new connection of this host', [...intoTunnel, ...matchLocalSource('==')]),
+  labelOwn('the same, through the relay', [
+    ...matchMark(MARK.service | MARK.sent, MARK.kindMask),
+    ...matchLocalSource('=='),
+  ]),
+];
+
+/** For a packet that leaves by neither a tunnel nor loopback. */
+export const dropOwnReply: readonly NftRule[] = [
+  {
+    comment: 'a reply for an address that this host has lost',
+    expressions: [...outOfTunnel, ...matchCtLabel(LABEL.own), verdict('drop')],
+  },
+  {
+    comment: 'the same, of the relay',
+    expressions: [
+      ...sentByThisHost,
+      ...isReply,
+      ...matchCtLabel(LABEL.own),
+      ...matchLocalDestination('!='),
+      verdict('drop'),
+    ],
+  },
+];
 
 /** `checkLostAddress` drops no such packet. */
 export const notToOwnAddress = (family: IpFamily): readonly NftExpression[] => [

@@ -364,6 +364,7 @@ const verdictChains = (
     ...hooked('guard', 'postrouting'),
     rules: [
       ...shortcuts.postrouting,
+      ...(shape.isEntry ? labelOwnFlow : []),
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
       ...(shape.hasLabels
         ? [
@@ -373,9 +374,8 @@ const verdictChains = (
         : []),
       { ...noteCarriedCall, expressions: [...matchOutputInterface(DEVICES), ...noteCarriedCall.expressions] },
       ...(shape.isExit ? [noteOwnStream] : []),
-      ...(shape.isEntry ? [labelOwnFlow] : []),
       intoTunnel,
-      ...(shape.isEntry ? [dropOwnReply] : []),
+      ...(shape.isEntry ? dropOwnReply : []),
       checkInner,
       check,
       { comment: 'would leave unencrypted', expressions: [drop] },
