@@ -28,7 +28,8 @@ const saidText = ({ when }: Case, said: Said) =>
 function timesOf({ model }: Case, service: Service, site: Site, { traffic, protocols, cause }: Claim): Spans {
   const counted = countsOf(model, service, site)[cause];
   if (counted !== undefined) return counted;
-  if (cause === 'no_service') return model.unlisted(service).may;
+  // A host that is joining has only a part of the log.
+  if (cause === 'no_service') return union(model.unlisted(service).may, model.had(`rebuilt ${site}`).may);
   const fitsProtocols =
     cause === 'standby_only' || (protocols === 'non_tcp') === (cause === 'tunnel_blocked');
   if (site !== service.entry || !fitsProtocols) return [];
