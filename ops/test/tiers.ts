@@ -63,6 +63,7 @@ const SLOW = [
   'simulation/cluster/bundle-series',
   'simulation/cluster/report',
   'simulation/cluster/interrupted-join',
+  'simulation/cluster/last-copy',
   'simulation/cluster/local-networks',
   'simulation/cluster/moved-hub',
   'simulation/cluster/plaintext',

@@ -270,6 +270,9 @@ export function createDamper({ clock, log, newId, append, onError }: DamperDeps)
       return [...written, ...notices('flapping.started', begun)];
     },
 
+    /** Appends the open summary now. The series stay damped. Never throws. */
+    flush: (): void => attempt(appendSummary),
+
     /** False while a crash would lose damped events. */
     isSaved: (): boolean => isSaved,
 

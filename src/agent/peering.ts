@@ -145,7 +145,7 @@ export async function wirePeering(
       report,
       damp: core.damper.damp,
       witness: createWitness({ log, signer: identity, clock }),
-      copies,
+      copies: { ...copies, flush: core.damper.flush },
       routedNetworks: () => readRoutedNetworks(kernel.rt),
       mark: createHistoryMark(join(settings.dataDir, 'history.mark'), {
         peerId: identity.peerId,

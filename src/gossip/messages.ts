@@ -227,7 +227,12 @@ export const Request = Type.Union([
     offer: Type.Optional(Type.Object({ note: Note, proof: Type.Array(Bytes32, { maxItems: 64 }) })),
   }),
   /** A full member asks for the page of the receiver's record after the first of these marks that its log has. */
-  Type.Object({ kind: Type.Literal('copy'), marks: Type.Array(Mark, { maxItems: 64 }) }),
+  Type.Object({
+    kind: Type.Literal('copy'),
+    marks: Type.Array(Mark, { maxItems: 64 }),
+    /** The receiver first appends its damped events, because no later request may follow. 1.10 ignores it. */
+    flush: Type.Optional(Type.Boolean()),
+  }),
   /** Are the ports of the data planes open? With `found`, the sender's conclusion: closed from there to here, and from here to there. */
   Type.Object({
     kind: Type.Literal('reach'),

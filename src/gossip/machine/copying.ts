@@ -3,7 +3,6 @@
  * position of its sender's log, so a request leaves only after the member has stored an event.
  */
 import type { Copies } from '../../../events/audit/copies.ts';
-import type { Mark } from '../../../events/audit/record-page.ts';
 import type { PeerId } from '../../../events/brand.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Reply, Request, State } from '../messages.ts';
@@ -23,9 +22,9 @@ export interface CopyingDeps {
 
 export interface Copying {
   tick(): void;
-  /** Fetches the newest events of a member now. Calls back when the copy is up to date, or cannot be. */
+  /** Fetches the newest events of a member now, damped ones included. Calls back when the copy is up to date, or cannot be. */
   refresh(peer: PeerId, done: () => void): void;
-  answer(link: Link, marks: readonly Mark[]): Reply;
+  answer(link: Link, request: Extract<Request, { kind: 'copy' }>): Reply;
   stop(): void;
 }
 
@@ -72,10 +71,11 @@ export function createCopying(deps: CopyingDeps, heartbeat: number): Copying {
       .some(({ id }) => id === identity.peerId);
 
   /** Fetches pages up to the last one. */
-  function fetch(link: Link, done: () => void = () => {}): void {
+  function fetch(link: Link, flush = false, done: () => void = () => {}): void {
     const { peer } = link;
     const progress = progressOf(link);
-    if (progress.waiting !== undefined) return void progress.waiting.push(done);
+    // The request under way may have left without `flush`.
+    if (progress.waiting !== undefined) return void progress.waiting.push(() => refresh(peer, done));
     const waiting = [done];
     progress.waiting = waiting;
     function end(isCurrent: boolean, refusal?: string): void {
@@ -93,7 +93,7 @@ export function createCopying(deps: CopyingDeps, heartbeat: number): Copying {
       const limit = guarded((copies) => copies.limitOf(peer));
       const marks = guarded((copies) => copies.marksOf(peer, isSearching));
       if (limit !== undefined || marks === undefined) return void end(false, limit);
-      deps.call(link, { kind: 'copy', marks }, (result) => {
+      deps.call(link, { kind: 'copy', marks, ...(flush && { flush }) }, (result) => {
         if (!result.ok || result.reply.kind !== 'copied') return end(false);
         const { after, page } = result.reply;
         if (after === null) return isSearching ? end(false) : ask(true);
@@ -108,6 +108,12 @@ export function createCopying(deps: CopyingDeps, heartbeat: number): Copying {
       });
     }
     ask(false);
+  }
+
+  function refresh(peer: PeerId, done: () => void): void {
+    const link = deps.links.get(peer);
+    if (link !== undefined && deps.running() && deps.canAsk(link) && isHolder()) fetch(link, true, done);
+    else done();
   }
 
   return {
@@ -130,17 +136,13 @@ export function createCopying(deps: CopyingDeps, heartbeat: number): Copying {
         } else if (clock.monotonic() >= progress.dueAt && free-- > 0) fetch(link);
       }
     },
-    refresh(peer, done) {
-      const link = deps.links.get(peer);
-      if (link !== undefined && deps.canAsk(link) && isHolder()) fetch(link, done);
-      else done();
-    },
-    answer: (link, marks) => ({
-      kind: 'copied',
-      after: null,
+    refresh,
+    answer(link, { marks, flush }) {
       // A record names other sites, their networks and their clients.
-      ...(!isLimited(views, link.peer) && guarded((copies) => copies.answer(marks))),
-    }),
+      if (isLimited(views, link.peer)) return { kind: 'copied', after: null };
+      if (flush) deps.machine.copies?.flush();
+      return { kind: 'copied', after: null, ...guarded((copies) => copies.answer(marks)) };
+    },
     stop() {
       guarded((copies) => copies.save());
       all.clear();

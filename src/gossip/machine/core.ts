@@ -49,7 +49,10 @@ export interface MachineDeps {
   /** Makes and judges checkpoints; without it none are exchanged. */
   readonly witness?: Witness;
   /** Without it no record is copied. */
-  readonly copies?: Copies;
+  readonly copies?: Copies & {
+    /** Appends the events that this host has recorded outside its log, so that the next page has them. */
+    flush(): void;
+  };
   /** Tries the data planes' ports; without it they are named at most. */
   readonly dataPlane?: DataPlane;
   /** The IP address of each uplink of a peer that this host may dial. */

@@ -187,7 +187,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       case 'witness_local':
         return deps.localWitnessing.answer(link, request.offer);
       case 'copy':
-        return deps.copying.answer(link, request.marks);
+        return deps.copying.answer(link, request);
       case 'reach':
         return deps.reach.answer(link, request);
       case 'routes':
