@@ -64,6 +64,9 @@ function isUp(peer: Peer | undefined): boolean | null {
   return peer.unrelated && peer.heard_by?.length !== 0 ? null : false;
 }
 
+export const isOutage = ({ cause, protocols }: Fault): boolean =>
+  cause === 'exit_down' && protocols === 'all';
+
 export function indexSites({ layout, sites, peers, services, incidents = [] }: SiteInput) {
   const peerOf = new Map(peers.map((one) => [one.id, one]));
   const byId = new Map(sites.map((one) => [one.id, one]));
@@ -96,6 +99,23 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
   const atHub = groupBy(ownLink?.faults ?? [], ({ hub }) => leadsTo.get(hub?.service ?? ''));
   const incidentsAt = groupBy(incidents, ({ site_ids: [member = ''] }) => siteOf.get(member)?.id);
 
+  /**
+   * The outage of a site that no known link reaches. Links fail within seconds, and gossip gives a peer up only after half a minute.
+   * It takes two sites to say so, because one may have lost its own uplink.
+   */
+  function outageOf(id: string): Fault | undefined {
+    const inward = to.get(id) ?? [];
+    if (inward.some(({ exit_id }) => exit_id === id) || ownLink?.exit_id === id) return undefined;
+    const beyond = atHub.get(id)?.find(isOutage);
+    const witnesses = new Set([
+      ...inward.map(({ from_id }) => from_id),
+      ...(beyond ? [ownLink?.exit_id] : []),
+    ]);
+    const direct = inward.flatMap(({ faults }) => faults).find((one) => !one.hub && isOutage(one));
+    return witnesses.size > 1 ? (direct ?? beyond) : undefined;
+  }
+  const outages = new Map(sites.map(({ id }) => [id, outageOf(id)]));
+
   return {
     own,
     /** This host's link to the hub. */
@@ -109,8 +129,9 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
     nameOf: (id: string): string => byId.get(id)?.name ?? id,
     isLost(id: string): boolean {
       const gateway = inUse(byId.get(id));
-      return gateway === undefined || isGatewayUp(gateway) === false;
+      return gateway === undefined || isGatewayUp(gateway) === false || outages.get(id) !== undefined;
     },
+    outageOf: (id: string) => outages.get(id),
     from: (id: string): readonly JudgedLink[] => from.get(id) ?? [],
     to: (id: string): readonly JudgedLink[] => to.get(id) ?? [],
     /** The faults that this host's hub has on the way to the site. */

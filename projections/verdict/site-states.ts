@@ -1,10 +1,10 @@
 /** The present state of each site, as one host knows it. `status`, `doctor`, the metrics and the console print it. Pure. */
 import { problemOf } from '../../events/problems.ts';
 import { isPartial } from '../../events/time/period.ts';
-import type { Fault } from '../../events/verdict.ts';
 import {
   type Gateway,
   indexSites,
+  isOutage,
   type JudgedLink,
   type Site,
   type SiteIndex,
@@ -54,7 +54,6 @@ const health = (
   text = state.replace('_', ' '),
   since: string | null = null,
 ): Health => ({ state, text, since });
-const isOutage = ({ cause, protocols }: Fault): boolean => cause === 'exit_down' && protocols === 'all';
 const isOnFallback = ({ exit_id, to_id }: SiteLink): boolean => exit_id !== null && exit_id !== to_id;
 const ownFault = ({ faults }: JudgedLink) =>
   faults.find((one) => !one.hub && !isPartial(one) && one.cause !== 'agent_starting');
@@ -76,6 +75,18 @@ function byHub({ id }: Site, gateway: Gateway, { ownLink, atHub, isUp }: SiteInd
   if (outage) return health('down', 'down', outage.since);
   const isSilent = !ownLink?.exit_id || atHub(id).some(({ cause }) => cause === 'hub_silent');
   return isSilent && isUp(gateway) === null ? health('unknown') : undefined;
+}
+
+/** Gossip still counts the gateway as up. */
+function ofLostLinks({ id }: Site, { outageOf }: SiteIndex): Health | undefined {
+  const outage = outageOf(id);
+  return outage && health('down', 'no link', outage.since);
+}
+
+/** This host's hub cannot reach the site, and no other site confirms the outage. */
+function ofHubLink({ id }: Site, { ownLink, atHub, nameOf }: SiteIndex): Health | undefined {
+  const hub = ownLink?.exit_id;
+  return hub && atHub(id).some(isOutage) ? health('degraded', `no link to ${nameOf(hub)}`) : undefined;
 }
 
 /** The fault of a link with a hub belongs to the branch. A link with a lost site says nothing about this one. */
@@ -124,8 +135,10 @@ function healthOf(site: Site, index: SiteIndex): Health {
   return (
     ofLostGateways(site, gateway, index) ??
     (isUnrelated ? byHub(site, gateway, index) : undefined) ??
+    ofLostLinks(site, index) ??
     (hubs.every(isLost) ? health('no_hub') : undefined) ??
     ofLinks(site, index) ??
+    ofHubLink(site, index) ??
     ofSpares(site, gateway, index) ??
     health('connected')
   );

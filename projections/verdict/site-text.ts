@@ -13,9 +13,11 @@ const isConnected = ({ state }: SiteState): boolean => state === 'connected' || 
 /** `38 of 40 sites are connected.` */
 export function connectedText(sites: readonly SiteState[]): string {
   const count = sites.filter(isConnected).length;
-  if (count === sites.length)
-    return count === 1 ? 'The only site is connected.' : `All ${count} sites are connected.`;
-  return `${count} of ${sites.length} sites ${count === 1 ? 'is' : 'are'} connected.`;
+  if (count < sites.length)
+    return `${count} of ${sites.length} sites ${count === 1 ? 'is' : 'are'} connected.`;
+  const ill = sites.filter(({ state }) => state === 'degraded').length;
+  if (count === 1) return `The only site is connected${ill > 0 ? ', but has a problem' : ''}.`;
+  return `All ${count} sites are connected${ill > 0 ? `, but ${ill} ${ill === 1 ? 'has' : 'have'} a problem` : ''}.`;
 }
 
 /** The worst first, and the sites that work in their given order. */

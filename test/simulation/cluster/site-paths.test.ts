@@ -2,6 +2,9 @@
 import t from 'tap';
 import { NOTICED_MS, withOffices } from './offices.ts';
 
+/** The links have failed, and gossip has not given the peer up yet. */
+const LINKS_LOST_MS = 10_000;
+
 t.test('the paths between the sites', (t) =>
   withOffices(t, ['paris', 'rome', 'oslo', 'dr'], async ({ run, screens, sleep, cut, world }) => {
     for (const line of [
@@ -35,6 +38,9 @@ t.test('the paths between the sites', (t) =>
       'oslo: status',
       'paris: status',
     );
-    await during(cut('hq', 'hq-2'), 'dead-hub', 'dr: status', 'dr: doctor', 'paris: status');
+    const end = cut('hq', 'hq-2');
+    await sleep(LINKS_LOST_MS);
+    await screens('lost-hub', 'dr: status', 'paris: status');
+    await during(end, 'dead-hub', 'dr: status', 'dr: doctor', 'paris: status');
   }),
 );
