@@ -66,6 +66,7 @@ const SLOW = [
   'simulation/cluster/last-copy',
   'simulation/cluster/local-networks',
   'simulation/cluster/moved-hub',
+  'simulation/cluster/past-services',
   'simulation/cluster/plaintext',
   'simulation/cluster/returned-exit',
   'simulation/cluster/seeds',

@@ -47,12 +47,12 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
   const { since, until, wants, known } = question;
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const name = (id: string): string => nameOf(id) ?? id;
-  const transitsIn = (state: Views, networks = question.local.networks) =>
+  const transitsIn = (state: Views, networks = question.local.networks, only = wants) =>
     work(
       transitsOf(state, {
         ...question,
         local: { ...question.local, networks },
-        services: state.services.list().filter(wants),
+        services: state.services.list().filter(only),
       }),
     );
 
@@ -94,16 +94,44 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
 
   const end = pointOf(log, until, 'last').position;
   const start = since ? pointOf(log, since, 'first').position : (0 as Position);
+  const before = (ms: number) => Math.min(end, Math.max(start, log.positionAt(ms - 1))) as Position;
+
+  /** The last transits of the services that were deleted in the range. Such a service may have existed at neither end. */
+  async function transitsOfDeleted() {
+    const deleted = new Map<Position, Set<string>>();
+    await work(
+      forEachOf(log.pages({ types: ['service.deleted'], after: start, until: end }), (page) => {
+        for (const { entity, position } of page) {
+          const last = Math.min(position - 1, before(log.recordedAt(position) ?? 0)) as Position;
+          deleted.set(last, (deleted.get(last) ?? new Set<string>()).add(entity));
+        }
+      }),
+    );
+    const found: { readonly position: Position; readonly transit: Transit }[] = [];
+    let past: Past | undefined;
+    for (const [position, ids] of [...deleted].sort(([a], [b]) => a - b)) {
+      past = await foldAt(history, { position }, { from: past });
+      // An entry must also learn of a hub that carried its traffic on with a deleted service.
+      const matters = (one: ServiceView) =>
+        wants(one) && (ids.has(one.id) || one.source_peer_id === log.origin);
+      for (const transit of await transitsIn(past.fold, networksAt(log, { position }), matters))
+        if (ids.has(transit.service_id) || ids.has(transit.onward_service_id))
+          found.push({ position, transit });
+    }
+    return found;
+  }
+
   const atEnds = await transitsAt(since ? [start, end] : [end]);
-  const transits = [
-    ...new Map([...atEnds.values()].flat().map((one) => [JSON.stringify(one), one])).values(),
-  ];
+  const ofDeleted = start < end ? await transitsOfDeleted() : [];
+  const found = [...ofDeleted.map(({ transit }) => transit), ...[...atEnds.values()].flat()];
+  const transits = [...new Map(found.map((one) => [JSON.stringify(one), one])).values()];
   const isHere = ({ hub_id }: Transit): boolean => hub_id === log.origin;
 
   // Between the ends of a range, other services may have carried the traffic on.
   const isRange = start < end;
   const wanted = views.services.list().filter(wants);
-  const mayBeHub = isRange && wanted.some((one) => namedExits(one).includes(log.origin));
+  const mayBeHub =
+    isRange && (transits.some(isHere) || wanted.some((one) => namedExits(one).includes(log.origin)));
   const services = mayBeHub
     ? undefined
     : [...new Set(transits.filter(isHere).map((one) => one.onward_service_id))];
@@ -116,8 +144,7 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
     forEachOf(
       periods.flatMap(({ from, until }) => [from, until ?? from]),
       (time) => {
-        if (places.has(time)) return;
-        places.set(time, Math.min(end, Math.max(start, log.positionAt(Date.parse(time) - 1))) as Position);
+        if (!places.has(time)) places.set(time, before(Date.parse(time)));
       },
     ),
   );
@@ -140,10 +167,19 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
       groupBy(all.filter(isHere), (one): string => one.onward_service_id),
     ]),
   );
+  const deletedInto = groupBy(
+    ofDeleted.filter(({ transit }) => isHere(transit)),
+    ({ transit }): string => transit.onward_service_id,
+  );
   function passBack(period: Period) {
-    const own = [period.from, period.until].flatMap(
-      (time) => onward.get(during.get(within(time)) ?? [])?.get(period.service_id) ?? [],
-    );
+    const [first, last] = [within(period.from), within(period.until)];
+    const between = deletedInto
+      .get(period.service_id)
+      ?.filter(({ position }) => position > first && position < last);
+    const own = [
+      ...(between ?? []).map(({ transit }) => transit),
+      ...[first, last].flatMap((edge) => onward.get(during.get(edge) ?? [])?.get(period.service_id) ?? []),
+    ];
     return [...new Map(own.map((one) => [`${one.service_id} ${one.exit_id}`, one])).values()].flatMap(
       ({ service_id, exit_id, is_whole }) => {
         const back = passedBack(period, service_id, {
