@@ -158,8 +158,8 @@ export const TIMED_SETS = {
   server_ports: ['guard', DAY, 'note_answer note_client to_client', 'to_client'],
   /** For servers that answer from another port (TFTP). Short, because a resolver asks from a new port each time. */
   client_ports: ['guard', 30 * SECOND, 'note_answer note_client to_client', 'to_client'],
-  /** This exit's addresses that servers have seen. Servers give up sooner, and the address may get a new owner. */
-  own_addresses: ['guard', HOUR, 'behind_nat dial prerouting replied', 'from_outside prerouting replied'],
+  /** This host's addresses that servers have seen, or that its programs use. Servers give up sooner, and the address may get a new owner. */
+  own_addresses: ['guard', HOUR, 'behind_nat dial input postrouting prerouting replied', 'from_outside input postrouting prerouting replied sent_as_another'],
   /** Counts of the packets that came unencrypted in place of carried ones. `doctor` names an interface for this long. */
   spoofed: ['guard', 10 * MINUTE, 'spoofed', 'agent', 256],
   /** Counts of the connections that each access rule has decided. */

@@ -1,5 +1,5 @@
 /**
- * The guard's record of this host's own addresses that servers have seen. Pure.
+ * The guard's record of this host's own addresses that servers have seen, or that its programs use through Arctic. Pure.
  *
  * When the host loses such an address, the servers' replies keep arriving and look like traffic to forward. The default route would
  * take them out unencrypted. A wide route back would take them to a peer, which would do the same.
@@ -24,8 +24,9 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { isOriginal, isReply, matchCtKind, notAnError, sentByThisHost } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
-import { intoTunnel, otherThanTcp, outOfTunnel } from '../shared/shortcuts.ts';
+import { intoTunnel, otherThanTcp, outOfTunnel, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK, timedSet } from '../state.ts';
+import { isDial } from './inner-networks.ts';
 import { fromEntry, passOpeners } from './known-clients.ts';
 
 const setName = (family: IpFamily): string => `own_addresses_${family}`;
@@ -101,7 +102,24 @@ export const labelOwnFlow: readonly NftRule[] = [
     ...matchMark(MARK.service | MARK.sent, MARK.kindMask),
     ...matchLocalSource('=='),
   ]),
+  ...note('the address of that flow', [
+    ...matchCtLabel(LABEL.own),
+    ...matchCtStatus({ confirmed: false }),
+    ...matchLocalSource('=='),
+  ]),
 ];
+
+const toOwnAddress = (family: IpFamily): readonly NftExpression[] => [
+  ...matchFamily(family),
+  loadAddress(family, 'dest'),
+  lookupSet(setName(family)),
+];
+
+/** For input at an entry. */
+export const renewOwnAddress: readonly NftRule[] = FAMILIES.map((family) => ({
+  comment: `a reply to this host, ${family}`,
+  expressions: [...matchCtLabel(LABEL.own), ...toOwnAddress(family), renewInSet(setName(family))],
+}));
 
 /** For a packet that leaves by neither a tunnel nor loopback. */
 export const dropOwnReply: readonly NftRule[] = [
@@ -119,6 +137,10 @@ export const dropOwnReply: readonly NftRule[] = [
       verdict('drop'),
     ],
   },
+  ...FAMILIES.map((family) => ({
+    comment: `the same, after conntrack has lost the flow, ${family}`,
+    expressions: [...outOfTunnel, ...matchCtState('untracked'), ...toOwnAddress(family), verdict('drop')],
+  })),
 ];
 
 /** `checkLostAddress` drops no such packet. */
@@ -134,17 +156,32 @@ export const noteMasquerade = note('a masqueraded client', [
   ...matchLocalSource('=='),
 ]);
 
+const ifToLostAddress = (chain: string): readonly NftRule[] =>
+  FAMILIES.map((family) => ({
+    comment: `to an address that this host has lost, ${family}`,
+    expressions: [...toOwnAddress(family), ...matchLocalDestination('!='), jumpTo(chain)],
+  }));
+
 /** For prerouting, behind NAT. */
-export const checkLostAddress: readonly NftRule[] = FAMILIES.map((family) => ({
-  comment: `to an address that this host has lost, ${family}`,
-  expressions: [
-    ...matchFamily(family),
-    loadAddress(family, 'dest'),
-    lookupSet(setName(family)),
-    ...matchLocalDestination('!='),
-    jumpTo('to_lost_address'),
+export const checkLostAddress = ifToLostAddress('to_lost_address');
+
+/**
+ * For output, from a source that is not local. The relay's client may have had that address. So may the client of a program on an
+ * exit, because a flow stays masqueraded when its server's address becomes this host's own.
+ */
+export const checkSentToLostAddress = ifToLostAddress('sent_to_lost_address');
+
+export const sentToLostAddress: NftChain = {
+  name: 'sent_to_lost_address',
+  rules: [
+    { comment: 'a dial to its new owner', expressions: [...isDial, verdict('return')] },
+    {
+      comment: 'its new owner is a client of the relay',
+      expressions: [...tcp, ...matchCtLabel(LABEL.opened), verdict('return')],
+    },
+    { comment: 'it may be a reply', expressions: [verdict('drop')] },
   ],
-}));
+};
 
 export const lostAddressChains: readonly NftChain[] = [
   repliedChain,

@@ -111,6 +111,7 @@ import {
 } from './known-clients.ts';
 import {
   checkLostAddress,
+  checkSentToLostAddress,
   dropOwnReply,
   labelOwnFlow,
   lostAddressChains,
@@ -118,6 +119,8 @@ import {
   noteDialAddress,
   noteMasquerade,
   noteRepliedAddress,
+  renewOwnAddress,
+  sentToLostAddress,
 } from './lost-addresses.ts';
 import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
 
@@ -270,7 +273,7 @@ const speaksForAnother: NftRule = {
 
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = (
-  { hasLabels, isExit, hasAccessRules }: Shape,
+  { hasLabels, isEntry, isExit, hasAccessRules }: Shape,
   { checkLate }: Arrivals,
   declared: Declared,
   shortcuts: GuardShortcuts,
@@ -281,9 +284,14 @@ const evidenceChains = (
     rules: [
       shortcuts.sent,
       ...(isExit ? [{ comment: 'a dial to a server', expressions: [...isDial, goTo('dial')] }] : []),
-      speaksForAnother,
+      {
+        comment: 'from no address of this host',
+        expressions: [...matchLocalSource('!='), goTo('sent_as_another')],
+      },
     ],
   },
+  { name: 'sent_as_another', rules: [...checkSentToLostAddress, speaksForAnother] },
+  sentToLostAddress,
   {
     name: 'dial',
     rules: [shortcuts.dial, labelDial, ...noteDialAddress, ...otherFamilies, speaksForAnother],
@@ -293,6 +301,7 @@ const evidenceChains = (
     rules: [
       ...shortcuts.input,
       ...(isExit ? noteOwnClients : []),
+      ...(isEntry ? renewOwnAddress : []),
       {
         comment: 'a client of an untracked server',
         expressions: [
@@ -454,7 +463,7 @@ export function guardTemplate(
       ...arriving.sets,
       ...declared.sets,
       ...blocked.sets,
-      ...(isExit ? lostAddressSets : []),
+      ...lostAddressSets,
       timedSet(UNTRACKED, undefined, ['inet_service']),
       ...sharedSets,
       ...(isExit ? knownClientSets(peers.filter((peer) => peer.is_entry).map(({ mark }) => mark)) : []),
