@@ -86,7 +86,10 @@ function severityOf(lapse: Lapse): Severity {
     : 'warning';
 }
 
-function itemOfPeriod(given: Account['periods'][number], roster: RosterIndex): Item {
+function itemOfPeriod(
+  { hub_id, ...given }: Account['periods'][number] & { readonly hub_id?: string },
+  roster: RosterIndex,
+): Item {
   const { cause, service_id, service, hub, from, until } = given;
   const period = { label: `service ${roster.nameOf(service_id, service)}: `, ...given };
   return {
@@ -97,7 +100,7 @@ function itemOfPeriod(given: Account['periods'][number], roster: RosterIndex): I
     text: `${period.label}${lapseText(period)}`,
     ...(hub && {
       hub: {
-        id: roster.idOfPresent('peer', hub.name, period) ?? hub.name,
+        id: hub_id ?? roster.idOfPresent('peer', hub.name, period) ?? hub.name,
         service: hub.service_id ?? roster.idOfPresent('service', hub.service, period) ?? hub.service,
       },
     }),

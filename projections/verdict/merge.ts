@@ -94,7 +94,12 @@ function mergeBy(
  * use that hub. It counts as a report of the hub, unless the hub's own account lacks it.
  */
 function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report[] {
-  const atHubs = faultsAtHubs(accounts.flatMap(({ hubs }) => hubs ?? []));
+  // A copied log may lack a rename, so the name of its hub can be that of another member by now.
+  const atHubs = faultsAtHubs(
+    accounts.map(({ peer_id: hub_id, hubs }) => ({
+      periods: hubs?.periods.map((one) => ({ ...one, period: { ...one.period, hub_id } })) ?? [],
+    })),
+  );
   const faultsOf = new Map(
     accounts.map(({ peer_id, periods }) => [
       peer_id,

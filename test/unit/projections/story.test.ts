@@ -228,6 +228,20 @@ t.test("a hub that takes a former member's name keeps its own faults", async (t)
   t.strictSame(told(given, { ...roster, members: [former, ...roster.members] }), told(given));
 });
 
+t.test("a hub keeps its faults if its log has a name that is another member's by now", async (t) => {
+  const uses = [{ service_id: 'stock', tcp: 'hq', tunnel: 'hq', from: time(0), until: null }];
+  function toldAs(name: string) {
+    const hub = { name, service: 'tills', is_whole: true };
+    const periods = [{ exit_id: 'hq', period: period('stock', 'exit_down', 100, 120, { hub }) }];
+    return told({
+      hq: { periods: [period('tills', 'exit_down', 100, 120)], hubs: { uses: [], periods } },
+      depot: { hubs: { uses, periods: [] } },
+      dr: {},
+    });
+  }
+  t.strictSame(toldAs('dr'), toldAs('hq'));
+});
+
 t.test('a host that reaches nobody does not call the others dead', async (t) => {
   const headlines = (given: Record<string, Partial<Account>>) => told(given).map(([headline]) => headline);
   t.strictSame(headlines({ hq: { conditions: [lost('shop', 1), lost('depot', 5), lost('dr', 9)] } }), [
