@@ -4,7 +4,7 @@ import { lossText } from '../../../events/text/describe.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import { doctorOn, readLog, SYNC_CLOCK } from '../steps.ts';
-import { ofPeers, ofPeersWith } from './of-peers.ts';
+import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
 const SKEW_NOTICE_MS = 5_000;
 /** Events a peer may lag before it is worth a word; a round of gossip carries more. */
@@ -77,8 +77,9 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer is at least 1,000 events behind this host.',
     symptoms: ['Applied state does not match the database'],
-    detect: ofPeers(({ name, lag }) =>
-      lag < LAG_NOTICE
+    detect: ofContacts(({ name, lag, reasonCode }) =>
+      // Without a report on the peer, its lag is unknown.
+      lag < LAG_NOTICE || reasonCode === 'unreported'
         ? undefined
         : {
             text: `peer ${name} is ${lag} events behind.`,

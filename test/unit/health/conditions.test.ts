@@ -79,6 +79,14 @@ t.test('a consequence is not shown beside its cause', async (t) => {
   );
 });
 
+t.test('a branch has no warning to record for the lag of another branch', async (t) => {
+  const severities = (change: Parameters<typeof peer>[0]) =>
+    evaluate({ ...WELL, ...peer({ lag: 7_000, ...change }) }).findings.map(({ severity }) => severity);
+  t.same(severities({}), ['warning']);
+  t.same(severities({ isUnrelated: true }), ['info']);
+  t.same(severities({ isUnrelated: true, state: 'pending', reasonCode: 'unreported' }), []);
+});
+
 t.test("a closed carrier port is only a note while links can use the API's port", async (t) => {
   const tried = { ...PEER.tried, carrier: 'connection timeout' };
   const severityOf = (facts: Partial<Facts>) =>
