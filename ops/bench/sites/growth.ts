@@ -13,7 +13,7 @@ export interface GrowthOptions extends HubOptions {
   readonly idleSeconds: number;
 }
 
-/** Gossip rests a minute after the last change or lost peer. */
+/** Gossip rests a minute after the last change or lost peer. A hub takes minutes to give up on hundreds of closed branches. */
 const SETTLE_MS = 70_000;
 const CHANGES = 5;
 
@@ -31,7 +31,7 @@ export async function measureGrowth({ real, sizes, idleSeconds, ...options }: Gr
   /** Gives the hub's share of a core. */
   async function measureIdle(branches: number): Promise<number> {
     if (idleSeconds === 0) return 0;
-    await sleep(SETTLE_MS);
+    await hub.settle(SETTLE_MS);
     await hub.saveProfile();
     const readLines = () => lines.map((read) => read()).map(({ sent, received }) => sent + received);
     const [bytes, cpu] = [readLines(), cpuSeconds(hub.agent())];
