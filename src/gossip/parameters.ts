@@ -141,7 +141,7 @@ export function suspicionTimeout(
 export const vouchLifetime = (heartbeat: number): number => 3 * (heartbeat + requestTimeout(heartbeat));
 
 /** Between two pings of one peer on a healthy host, ms. */
-const pingInterval = (heartbeat: number, peers: number): number =>
+export const pingInterval = (heartbeat: number, peers: number): number =>
   heartbeat * Math.max(1, Math.ceil(peers / PUSH_ALL_LIMIT));
 
 /** The time for which a silent peer is probed, in timeouts of a request. */
@@ -174,9 +174,9 @@ export const contactLifetime = (heartbeat: number, peers: number): number =>
  */
 export const restPause = (heartbeat: number): number => 5 * heartbeat;
 /** How long the other peer of that pair waits for the next ping before it sends its own, ms: the pause, its jitter and a request. */
-export const restPatience = (heartbeat: number): number =>
-  1.1 * restPause(heartbeat) + requestTimeout(heartbeat);
-/** A pair does not rest for so long after its services' traffic, and no pair after a change or a lost peer, ms. */
+export const restPatience = (heartbeat: number, peers: number): number =>
+  1.1 * Math.max(restPause(heartbeat), pingInterval(heartbeat, peers)) + requestTimeout(heartbeat);
+/** A pair does not rest for so long after its services' traffic, and after a change or the loss of a common peer, ms. */
 export const awakeAfterTraffic = (heartbeat: number): number => 2 * heartbeat;
 export const awakeAfterChange = (heartbeat: number): number => 12 * heartbeat;
 

@@ -5,6 +5,7 @@ import { createIds } from '../../events/ids.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import { createSigner, type Signer } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
+import type { Witness } from '../../events/proof/witness.ts';
 import { Fold } from '../../projections/fold.ts';
 import { settled } from '../../projections/history/replay.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
@@ -118,6 +119,7 @@ export class Node {
   readonly pushAllLimit: number;
   /** Given before a start. */
   dataPlane: DataPlane | undefined;
+  witness: Witness | undefined;
   skew = 0;
   /** Added to each message to and from it, ms. */
   slowness = 0;
@@ -282,6 +284,7 @@ export class Node {
           fraction: () => world.random.fraction(),
         }),
         ...(this.dataPlane === undefined ? {} : { dataPlane: this.dataPlane }),
+        ...(this.witness === undefined ? {} : { witness: this.witness }),
         projectionDigest: () => this.digest(),
         report: (_level, message) => this.reports.push(message),
       },

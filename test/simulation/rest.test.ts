@@ -1,5 +1,7 @@
 /** Idle pairs save heartbeats, and lose nothing by it once there is traffic. The simulated network counts the requests. */
 import t from 'tap';
+import { createIds } from '../../events/ids.ts';
+import { closedBranch } from '../closed-branches.ts';
 import { World } from './world.ts';
 
 const HEARTBEAT = 5_000;
@@ -81,6 +83,25 @@ t.test('without a tunnel it has one in about 15 s', async (t) => {
   const aMinute = requestsIn(30) / 30;
   t.ok(aMinute > 3.5 && aMinute < 4.3, `${aMinute} requests a minute`);
   t.same(givenUp(), []);
+});
+
+t.test('only one of a pair pings, also where a large cluster has longer pauses than a rest', async (t) => {
+  const { world, hub, branch, givenUp } = pair(1);
+  const ids = createIds({ clock: world.time.clock(), random: world.random });
+  for (let shop = 0; shop < 230; shop += 1)
+    hub.append(...closedBranch(shop, [hub.peerId], ids, world.random).slice(0, 1));
+  world.time.advance(6 * MINUTE);
+  const senders = new Set<number>();
+  world.tap = ({ body }, from, to) => {
+    if (to === hub || to === branch) senders.add(from.index);
+    return body;
+  };
+  world.time.advance(2 * MINUTE);
+  t.equal(senders.size, 1);
+  t.same(
+    givenUp().filter(({ entity }) => entity === hub.peerId || entity === branch.peerId),
+    [],
+  );
 });
 
 t.test('a peer that does not rest gets every heartbeat', async (t) => {

@@ -13,7 +13,7 @@ import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 export const REACH = ['10.2.0.0/16'];
 
 /** `isAlone`: `second` stays outside, so `hq` is the only full member. */
-export function rolesScene(seed: number, { isAlone = false, version: usual = 'v1.7.0' } = {}) {
+export function rolesScene(seed: number, { isAlone = false, version: usual = 'v1.7.0', rests = false } = {}) {
   const world = new World(seed);
   const { random } = world;
   const clock = world.time.clock(() => 0);
@@ -28,7 +28,7 @@ export function rolesScene(seed: number, { isAlone = false, version: usual = 'v1
 
   function host(version = usual, skew = 0, name?: string): Node {
     world.time.advance(10);
-    const node = world.add({ version, name });
+    const node = world.add({ version, name, rests });
     node.skew = skew;
     node.bootstrap();
     node.skew = 0;

@@ -1,6 +1,7 @@
 /** Branches keep no session with each other, and still know each other's events and states. */
 
 import t from 'tap';
+import type { Witness } from '../../events/proof/witness.ts';
 import { decideCreateService, decideDeleteService } from '../../src/commands/services.ts';
 import { PULL_EVENTS } from '../../src/gossip/parameters.ts';
 import { REACH, rolesScene } from './roles-scene.ts';
@@ -8,8 +9,8 @@ import type { Node } from './world.ts';
 
 const MINUTE = 60_000;
 
-function scene(count: number, isAlone = true) {
-  const roles = rolesScene(1, { isAlone, version: 'v1.11.0' });
+function scene(count: number, isAlone = true, rests = false) {
+  const roles = rolesScene(1, { isAlone, version: 'v1.11.0', rests });
   const { world, hq, host, join, run } = roles;
   const branch = (version?: string) => join(host(version), { role: 'limited', reach: REACH });
   const branches = Array.from({ length: count }, () => branch()) as [Node, Node, Node, ...Node[]];
@@ -20,10 +21,12 @@ function scene(count: number, isAlone = true) {
     branches,
     /** The hosts with which a host exchanges requests in the next two minutes, and the bytes that it sends. */
     watch(node: Node) {
-      const [others, sent] = [new Set<number>(), { bytes: 0 }];
+      const [others, sent] = [new Set<number>(), { bytes: 0, requests: 0 }];
       world.tap = ({ body }, from, to) => {
-        if (from === node || to === node) others.add((from === node ? to : from).index);
-        if (from === node || to === node) sent.bytes += body.length;
+        if (from !== node && to !== node) return body;
+        others.add((from === node ? to : from).index);
+        sent.bytes += body.length;
+        sent.requests += 1;
         return body;
       };
       world.time.advance(2 * MINUTE);
@@ -132,6 +135,60 @@ t.test('branches without a full member pass on what one of them knows', async (t
   world.time.advance(3 * MINUTE);
   t.strictSame(watch(shop).others, [hq.index], 'the visits end when the head office is back');
   t.strictSame(new Set(losses(others).map(({ entity }) => entity)), new Set([hq.peerId]));
+});
+
+/** Always has a new checkpoint, and cosigns every one. */
+function busyWitness(): Witness {
+  let size = 0;
+  const note = 'checkpoint';
+  return {
+    advance: () => true,
+    checkpoint: () => note,
+    newest: () => ({ size: ++size, note }),
+    judge: () => ({ kind: 'cosigned', note }),
+    collect: () => true,
+    local: {
+      advance: () => true,
+      offer: () => ({ note, proof: [] }),
+      examine: () => undefined,
+      collect: () => true,
+      answer: () => note,
+    },
+  };
+}
+
+t.test('checkpoints do not prolong the visits after the head office is back', async (t) => {
+  const { world, hq, branches, watch } = scene(3);
+  const [shop] = branches;
+  for (const node of [hq, ...branches]) {
+    node.kill();
+    node.witness = busyWitness();
+  }
+  for (const node of branches) node.start();
+  t.equal(watch(shop).others.length, 3);
+  hq.start();
+  function keepRecording(): void {
+    shop.append({ type: 'agent.paused', entity: shop.peerId, data: { pause_ms: 5_000 } });
+    world.time.after(1_000, keepRecording);
+  }
+  keepRecording();
+  world.time.advance(MINUTE);
+  t.strictSame(watch(shop).others, [hq.index]);
+});
+
+t.test('a branch rests while others open and close, and still learns of it', async (t) => {
+  const { world, branches, watch } = scene(3, true, true);
+  const [shop, depot] = branches;
+  world.time.advance(MINUTE);
+  const before = watch(shop).requests;
+  const states: string[] = [];
+  for (let turn = 0; turn < 4; turn += 1) {
+    world.time.after(turn * 30_000, () => (turn % 2 === 0 ? depot.kill() : depot.start()));
+    world.time.after(turn * 30_000 + 29_000, () => states.push(seen(shop, depot).state));
+  }
+  const { requests } = watch(shop);
+  t.ok(requests < 1.2 * before, `${requests} requests after ${before}`);
+  t.strictSame(states, ['unreachable', 'active', 'unreachable', 'active']);
 });
 
 t.test('an older branch keeps all its sessions, and reports no outage', async (t) => {

@@ -42,7 +42,7 @@ export function createHearsay(
     readonly peerCount: () => number;
     readonly ways: Pick<Ways, 'canHold' | 'isOpen' | 'reachedBy'>;
     readonly isSuspect: (link: Link) => boolean;
-    readonly rest: Pick<Rest, 'wakeAll'>;
+    readonly rest: Pick<Rest, 'wakePartnersOf'>;
     readonly history: Pick<History, 'digest' | 'tips'>;
   },
   heartbeat: number,
@@ -118,7 +118,7 @@ export function createHearsay(
                 .slice(0, INDIRECT_PROBES)
                 .map(({ peer }) => peer);
         // The members' next word must come before their last one expires.
-        if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakeAll();
+        if (link.isVouched && !isOpen && through.length === 0) deps.rest.wakePartnersOf(link);
         link.isVouched = through.length > 0;
         if (link.isVouched && !isStranger.has(link)) isStranger.set(link, !hasMet(link));
         if (link.isVouched) link.vouchedUntil = now + wayLifetime(heartbeat);

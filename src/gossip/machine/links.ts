@@ -184,6 +184,10 @@ export const addressEndpoints = (address: string): string[] => [`http://${addres
 
 export const isPresent = ({ state }: Link): boolean => state === 'active' || state === 'suspect';
 
+/** The pair keeps its session. A visit (visits.ts) would never end if a witness's requests used it. */
+export const mayWitness = ({ state, idleSince }: Link): boolean =>
+  state === 'active' && idleSince === undefined;
+
 export const isPartner = (view: PeerView | undefined): boolean =>
   view?.membership === 'member' || view?.membership === 'set_aside';
 

@@ -38,7 +38,7 @@ import { createHolding } from './holding.ts';
 import { createIntake } from './intake.ts';
 import { join } from './join.ts';
 import { createJoinHold, type JoinHold } from './join-hold.ts';
-import { isPresent, type Link } from './links.ts';
+import { isPresent, type Link, mayWitness } from './links.ts';
 import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
 import { createOpenRewinds } from './open-rewinds.ts';
@@ -221,7 +221,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     isCatchingUp: () => ownHistory.isCatchingUp(),
   });
 
-  const rest = createRest(deps, links, { heartbeat, rests: options.rests === true });
+  const rest = createRest(
+    { ...deps, links, pairing, peerCount },
+    { heartbeat, rests: options.rests === true },
+  );
   const holding = createHolding(
     { machine: deps, links, rest, hurry: (link) => membership.hurry(link) },
     { heartbeat },
@@ -378,7 +381,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         ),
       record,
       running: () => running,
-      canAsk: canAskFor('localWitnesses'),
+      canAsk: (link) => mayWitness(link) && canAskFor('localWitnesses')(link),
       withholds: exchange.withholds,
     },
     heartbeat,

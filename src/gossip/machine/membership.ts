@@ -50,7 +50,7 @@ export interface MembershipDeps {
   readonly peerCount: () => number;
   readonly exchange: Pick<Exchange, 'compare'>;
   readonly history: Pick<History, 'held'>;
-  readonly rest: Pick<Rest, 'wake' | 'wakeAll' | 'isResting' | 'isExcused'>;
+  readonly rest: Pick<Rest, 'wake' | 'wakePartnersOf' | 'isResting' | 'isExcused'>;
   readonly ways: Pick<Ways, 'attempt' | 'canHold'>;
   readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'isUnrelated' | 'stopped'>;
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
@@ -156,7 +156,7 @@ export function createMembership(
       suspect(link) {
         detection.suspect(link);
         // The heartbeats ask the other members about it.
-        deps.rest.wakeAll();
+        deps.rest.wakePartnersOf(link);
       },
       giveUp(link, silentMs) {
         if (link.heardAt !== undefined) link.lastSeenAt = Math.round(clock.now() - silentMs);

@@ -16,7 +16,7 @@ import { nextSkew, type Skew, type SkewBounds } from './skew.ts';
 interface PeerStatesDeps extends Pick<Silence, 'firstWordDue'> {
   readonly machine: MachineDeps;
   readonly links: ReadonlyMap<PeerId, Link>;
-  readonly rest: Pick<Rest, 'wake' | 'wakeAll'>;
+  readonly rest: Pick<Rest, 'wake' | 'wakePartnersOf'>;
   readonly hearsay: Pick<Hearsay, 'mayBeIndirect' | 'isUnrelated'>;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly jitter: (ms: number) => number;
@@ -70,7 +70,7 @@ export function createPeerStates(deps: PeerStatesDeps, heartbeat: number): PeerS
     link.state = 'unreachable';
     link.direct = false;
     // The other members are asked about it in heartbeats.
-    deps.rest.wakeAll();
+    deps.rest.wakePartnersOf(link);
     judge(link, failure);
   };
 

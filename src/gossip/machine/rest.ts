@@ -1,6 +1,7 @@
-import { awakeAfterChange, awakeAfterTraffic, restPatience, restPause } from '../parameters.ts';
+import { awakeAfterChange, awakeAfterTraffic, pingInterval, restPatience, restPause } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
+import type { Pairing } from './pairing.ts';
 
 /**
  * Saves the heartbeats of an idle pair. A ping proposes a rest and its pong agrees. The proposer then pings seldom, and the other peer
@@ -22,13 +23,20 @@ export interface Rest {
   keepAwake(link: Link): void;
   /** The pair's services have traffic. */
   wake(link: Link): void;
-  /** The log has changed, or a peer is lost. */
+  /** The log has changed. */
   wakeAll(): void;
+  /** This peer may be lost. Heartbeats ask the members that keep a session with it, and the other pairs rest on. */
+  wakePartnersOf(lost: Link): void;
+}
+
+export interface RestDeps extends Pick<MachineDeps, 'clock' | 'random'> {
+  readonly links: ReadonlyMap<unknown, Link>;
+  readonly pairing: () => Pairing;
+  readonly peerCount: () => number;
 }
 
 export function createRest(
-  { clock, random }: Pick<MachineDeps, 'clock' | 'random'>,
-  links: ReadonlyMap<unknown, Link>,
+  { clock, random, links, pairing, peerCount }: RestDeps,
   { heartbeat, rests }: { readonly heartbeat: number; readonly rests: boolean },
 ): Rest {
   let allAwakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
@@ -44,12 +52,21 @@ export function createRest(
   }
   const proposes = (link: Link): boolean =>
     rests && clock.monotonic() >= Math.max(allAwakeUntil, of(link).awakeUntil);
+  /** Spread over the pause between two pings: a large cluster must not ping everybody at once. */
+  function endRest(link: Link): void {
+    if (!rests) return;
+    const at = clock.monotonic() + random.fraction() * pingInterval(heartbeat, peerCount());
+    of(link).restsUntil = Math.min(of(link).restsUntil, at);
+  }
+  function keepAwake(link: Link): void {
+    of(link).awakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
+  }
 
   return {
     proposes,
     pinged(link, proposed) {
       const agrees = proposed && proposes(link);
-      of(link).restsUntil = agrees ? clock.monotonic() + restPatience(heartbeat) : 0;
+      of(link).restsUntil = agrees ? clock.monotonic() + restPatience(heartbeat, peerCount()) : 0;
       // The pings of a peer that cannot be dialed are its only sign of life, and this host cannot ask for an earlier one.
       of(link).excusedUntil = of(link).dialable ? 0 : of(link).restsUntil;
       return agrees;
@@ -66,20 +83,22 @@ export function createRest(
     },
     isResting: (link) => clock.monotonic() < (times.get(link)?.restsUntil ?? 0),
     isExcused: (link) => clock.monotonic() < (times.get(link)?.excusedUntil ?? 0),
-    keepAwake(link) {
-      of(link).awakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
-    },
+    keepAwake,
     wake(link) {
-      of(link).awakeUntil = clock.monotonic() + awakeAfterTraffic(heartbeat);
+      of(link).awakeUntil = Math.max(of(link).awakeUntil, clock.monotonic() + awakeAfterTraffic(heartbeat));
       of(link).restsUntil = 0;
     },
     wakeAll() {
-      const now = clock.monotonic();
-      // Spread over a heartbeat: a large cluster must not ping everybody at once.
-      if (rests && now >= allAwakeUntil)
-        for (const link of links.values())
-          of(link).restsUntil = Math.min(of(link).restsUntil, now + random.fraction() * heartbeat);
-      allAwakeUntil = now + awakeAfterChange(heartbeat);
+      if (clock.monotonic() >= allAwakeUntil) for (const link of links.values()) endRest(link);
+      allAwakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
+    },
+    wakePartnersOf(lost) {
+      const { needsSession } = pairing();
+      for (const link of links.values()) {
+        if (link !== lost && !needsSession(link.peer, lost.peer)) continue;
+        endRest(link);
+        keepAwake(link);
+      }
     },
   };
 }

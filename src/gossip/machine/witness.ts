@@ -5,7 +5,7 @@ import type { Reply, Request } from '../messages.ts';
 import { checkpointEvery, HASHING_PAUSE, retryWitness, WITNESSES } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
-import { type Link, sample } from './links.ts';
+import { type Link, mayWitness, sample } from './links.ts';
 
 export interface WitnessingDeps {
   readonly machine: MachineDeps;
@@ -97,7 +97,7 @@ export function createWitnessing(deps: WitnessingDeps, options: { readonly heart
 
   /** The witnesses of this checkpoint: the same ones until the next, with others in the place of those that are gone. */
   const witnesses = (): readonly Link[] => {
-    const present = [...deps.links.values()].filter((link) => link.state === 'active');
+    const present = [...deps.links.values()].filter(mayWitness);
     const kept = present.filter((link) => chosen.includes(link.peer));
     const others = present.filter((link) => !chosen.includes(link.peer));
     const all = [...kept, ...sample(others, Math.max(0, WITNESSES - kept.length), () => random.fraction())];
