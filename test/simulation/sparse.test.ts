@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import type { Witness } from '../../events/proof/witness.ts';
+import { LIMITED_EVENTS } from '../../events/roles/standing.ts';
 import { decideCreateService, decideDeleteService } from '../../src/commands/services.ts';
 import { PULL_EVENTS } from '../../src/gossip/parameters.ts';
 import { REACH, rolesScene } from './roles-scene.ts';
@@ -92,6 +93,22 @@ t.test('a new branch dials no other one while it waits for its admission', async
   t.equal(shop.views.peers.get(shop.peerId)?.role, 'limited');
   t.strictSame([...dialed], [hq.index]);
   t.strictSame(losses([shop]), []);
+});
+
+t.test('a branch joins through a promoted member that has written more than its former quota', async (t) => {
+  const { world, hq, branches, host, invite, setRole, settle } = scene(1);
+  const [standby] = branches;
+  setRole(hq, standby, { role: 'full' });
+  settle();
+  hq.kill();
+  const change = { type: 'peer.updated', entity: standby.peerId, data: { version: 'v1.11.0' } } as const;
+  for (let written = 0; written < LIMITED_EVENTS + PULL_EVENTS; written += 100)
+    standby.append(...Array(100).fill(change));
+  const shop = host();
+  world.tryJoin(shop, standby.address, invite(standby, { role: 'limited', reach: REACH }));
+  world.time.advance(5_000);
+  t.strictSame(shop.log.versionVector(), standby.log.versionVector());
+  t.equal(shop.running.holdReason(), undefined);
 });
 
 t.test('a branch knows the state of the others from a full member, or says that it does not', async (t) => {

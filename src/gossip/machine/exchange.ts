@@ -205,11 +205,22 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   /** The origins to push to a peer, each from a sequence number. */
   const dirty = new WeakMap<Link, Map<PeerId, number>>();
 
+  /**
+   * The origins whose last range from a peer was not taken, oldest first. They are asked for last, because they would fill every
+   * answer, and may depend on another origin: a promoted member's events exceed its former quota until the promotion arrives.
+   */
+  const deferred = new WeakMap<Link, Set<string>>();
+  const wantsFrom = (link: Link): [PeerId, number][] => {
+    const last = [...(deferred.get(link) ?? [])];
+    return deps.intake
+      .wants(link, history.wants(link.peer, link.known, claimed()))
+      .sort(([a], [b]) => last.indexOf(a) - last.indexOf(b))
+      .slice(0, PULL_ORIGINS);
+  };
+
   /** Fetches range after range until nothing is wanted or nothing moves. */
   const pull = (link: Link, done: () => void): void => {
-    const wants = pulling.has(link)
-      ? []
-      : deps.intake.wants(link, history.wants(link.peer, link.known, claimed())).slice(0, PULL_ORIGINS);
+    const wants = pulling.has(link) ? [] : wantsFrom(link);
     if (pulling.has(link)) pullsAgain.add(link);
     else link.isFetching = wants.length > 0;
     if (wants.length === 0) {
@@ -229,6 +240,9 @@ export function createExchange(deps: ExchangeDeps): Exchange {
       if (batches === undefined) return done();
       let progress = false;
       const stuck = new Set(wants.map(([origin]) => origin));
+      const last = deferred.get(link) ?? new Set();
+      deferred.set(link, last);
+      const isCrowded = wants.some(([origin]) => !batches.some((batch) => batch.origin === origin));
       for (const batch of batches) {
         const outcome = yield* applying(link, batch, 'pull');
         const asked = wants.find(([origin]) => origin === batch.origin)?.[1] ?? Infinity;
@@ -236,8 +250,15 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         // What is dated ahead of this host's clock, or finds a full disk, is there all the same and comes in later.
         if (isKept || outcome.kind === 'appended' || outcome.kind === 'ahead' || outcome.kind === 'unwritten')
           stuck.delete(batch.origin as PeerId);
-        progress ||= isKept || (outcome.kind === 'appended' && outcome.events.length > 0);
-        progress ||= history.searching(batch.origin as PeerId, link.peer);
+        const hasMoved =
+          isKept ||
+          (outcome.kind === 'appended' && outcome.events.length > 0) ||
+          history.searching(batch.origin as PeerId, link.peer);
+        const wasDeferred = last.delete(batch.origin);
+        const defers = !hasMoved && asked < Infinity && batch.origin !== identity.peerId;
+        if (defers) last.add(batch.origin);
+        // The origins that found no room in this answer come first in the next.
+        progress ||= hasMoved || (defers && !wasDeferred && isCrowded);
       }
       // A claim to hold more of our own history that is not made good must not keep this host from writing.
       if (stuck.has(identity.peerId)) link.known.forget(identity.peerId);
