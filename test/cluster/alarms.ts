@@ -151,6 +151,10 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
   const undeclared = (host === entry ? workloadsOf(model.plan, name) : []).map(({ fromVlan }) =>
     fromVlan === host ? model.sites.lacks(host, host).may : [],
   );
+  // An exit warns of a client whose connections have failed lately, even if its network left the site only afterwards.
+  const failedBefore = (host === entry ? [] : workloadsOf(model.plan, name)).map(({ fromVlan }) =>
+    common(model.sites.lacks(host, fromVlan).may, counts['failed'] ?? []),
+  );
   const atEnds = {
     ...everywhere,
     ...Object.fromEntries(
@@ -161,7 +165,7 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
     ),
     [`site-network-missing ${name}`]: any(
       noticed(foreignAt(model, service, host), manual.DETECTION, 0),
-      maybe(...undeclared),
+      maybe(...undeclared, ...failedBefore),
     ),
     [`service-dials-fail ${name}`]: maybe(farFault),
     [`service-dials-time-out ${name}`]: maybe(farFault),
