@@ -116,7 +116,10 @@ t.test('200 sites', async (t) => {
   });
 
   const failover = { 'hub down': 199, 'standby degraded': 198, 'direct up': 1 };
-  t.equal((await shows({ cutOff: [...branches, 'paris-2', 'dr'] }, failover)).ill.length, 199);
+  t.match(await shows({ cutOff: [...branches, 'paris-2', 'dr'] }, failover), {
+    sentences: ['199 of 200 sites are connected.'],
+    ill: { length: 1, 0: 'hq (hub): no link' },
+  });
 
   const two = { 'hub up': 197, 'hub down': 2, 'direct up': 1 };
   const faults = { down: ['shop-77'], cutOff: ['rome'] };
