@@ -48,7 +48,9 @@ const LONGEST_RETRY_MS = 60_000;
 /** Attempts within one pass when another program committed between observing and applying. */
 const STALE_ATTEMPTS = 10;
 /** Foreign changes that turn out not to concern us (a routing daemon at work) may cost a fifth of the time at most. */
-const IDLE_SHARE = 4;
+const IDLE_SHARE = 1 / 5;
+/** That share is an average over this time, so one slow pass on a busy host delays no repair. */
+const IDLE_WINDOW_MS = 10_000;
 /** Runs one reconciler: wakes, coalesces, retries, resyncs, and reports transitions. */
 export class ReconcileLoop {
   readonly name: ReconcilerName;
@@ -79,8 +81,8 @@ export class ReconcileLoop {
   /** Of the last plan that was applied and had any. */
   #inputs: string | undefined;
   #problems: ReadonlyMap<ServiceId, string> = new Map();
-  /** How long the last pass took that found nothing to do; 0 when it found something. */
-  #idlePassMs = 0;
+  /** Passes that found nothing to do have used up their share until then. */
+  #restUntil = Number.NEGATIVE_INFINITY;
   readonly #culprits = new Culprits();
   readonly #fights = new Fights();
   /** Set from a foreign change whose repair a fight delays until the next pass. The rules may be missing in that time. */
@@ -126,15 +128,13 @@ export class ReconcileLoop {
   /** Another program changed a subsystem that this reconciler watches. */
   wakeForForeignChange(notice: KernelNotice, afterMs: number): void {
     this.#culprits.note(notice);
-    const delay = this.#fights.delayMs(this.#deps.clock.monotonic());
+    const now = this.#deps.clock.monotonic();
+    const delay = this.#fights.delayMs(now);
     if (delay > 0 && this.#postponed === undefined && !this.#stopped) {
       this.#postponed = this.#condition() ?? undefined;
       if (!this.#running) this.#recordPostponed();
     }
-    this.#schedule(
-      Math.max(afterMs, delay, this.#idlePassMs * IDLE_SHARE),
-      notice.overrun ? 'full' : 'notice',
-    );
+    this.#schedule(Math.max(afterMs, delay, this.#restUntil - now), notice.overrun ? 'full' : 'notice');
   }
 
   /** A pass over everything now, whatever the retry timer says; resolves when it ran. */
@@ -250,7 +250,11 @@ export class ReconcileLoop {
     const started = this.#deps.clock.monotonic();
     try {
       const changes = await this.#attempt();
-      this.#idlePassMs = changes === 0 ? this.#deps.clock.monotonic() - started : 0;
+      const restMs = (this.#deps.clock.monotonic() - started) / IDLE_SHARE;
+      this.#restUntil =
+        changes === 0
+          ? Math.max(this.#restUntil, started - IDLE_WINDOW_MS) + restMs
+          : Number.NEGATIVE_INFINITY;
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error), error);
     } finally {

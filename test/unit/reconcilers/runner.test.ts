@@ -383,3 +383,41 @@ t.test('any number of notices during a long pass cause one more pass', async (t)
   await runner.clock.advance(10);
   t.equal(shelf.observed, 2);
 });
+
+/** A runner whose observations take half a second. */
+async function startSlowRunner() {
+  const { shelf, entry } = makeShelf();
+  const prepare: typeof entry.passable.prepare = async (...all) => {
+    await new Promise<void>((resolve) => runner.clock.after(500, resolve));
+    return entry.passable.prepare(...all);
+  };
+  const runner = makeRunner([{ ...entry, passable: { ...entry.passable, prepare } }]);
+  await runner.reconcilers.start();
+  await runner.clock.advance(1_000);
+  return { shelf, runner };
+}
+
+t.test('one slow pass that found nothing does not delay the next repair', async (t) => {
+  const { shelf, runner } = await startSlowRunner();
+  runner.notice({});
+  await runner.clock.advance(510);
+  t.equal(shelf.observed, 2);
+  shelf.there = 'z';
+  runner.notice({ subsystem: 'rule' });
+  await runner.clock.advance(510);
+  t.equal(shelf.there, 'a');
+});
+
+t.test('a stream of notices about other programs costs a fifth of the time', async (t) => {
+  const { shelf, runner } = await startSlowRunner();
+  async function passesIn(seconds: number): Promise<number> {
+    const before = shelf.observed;
+    for (let n = 0; n < seconds * 10; n += 1) {
+      runner.notice({});
+      await runner.clock.advance(100);
+    }
+    return shelf.observed - before;
+  }
+  await passesIn(10);
+  t.equal(await passesIn(50), 20);
+});
