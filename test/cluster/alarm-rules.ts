@@ -33,11 +33,24 @@ function truthOf({ alarms }: Case, site: Site, alarm: string): Truth {
 const demanded = ({ alarms }: Case, site: Site) =>
   Object.entries(alarms[site] ?? {}).filter(([, { must }]) => must.length > 0);
 
+/** behavior.md: the outage of an idle peer is dated from when it was last heard, and `began_by` ends that uncertainty. */
+function unheardWhileIdle({ plan, model }: Case, { site, alarm, beganBy }: Episode): readonly Span[] {
+  if (beganBy === undefined) return [];
+  const peer = alarm.split(' ')[1] as Site;
+  const inUse = (entry: Site, exit: Site) =>
+    enteringAt(plan, entry).flatMap((one) => (one.exits.includes(exit) ? model.uses(one, exit).must : []));
+  return without(
+    [{ from: beganBy - manual.IDLE_PATH, until: beganBy }],
+    union(inUse(site, peer), inUse(peer, site)),
+  );
+}
+
 function falseEpisodes(life: Case, episode: Episode): readonly Span[] {
   const { site, alarm, from, until, times } = episode;
   const right = union(
     moved(truthOf(life, site, alarm).may, -manual.REVIEW, manual.RECORD.look),
     life.blurred(site),
+    unheardWhileIdle(life, episode),
   );
   const count = life.past.episodes.filter((one) => one.site === site && one.alarm === alarm).length;
   if (times === 1 && count <= MAX_EPISODES) return without(life.within([episode]), right);

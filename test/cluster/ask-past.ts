@@ -132,7 +132,13 @@ export async function askPast(
     const get = <T>(path: string) => call<T>(cluster, site, 'GET', path);
     const { conditions } = await get<Problems>(`/v1/problems?since=${since}&at=now`);
     for (const one of conditions.filter(({ severity }) => severity !== 'info'))
-      past.episodes.push({ site, alarm: alarmOf(one), times: one.times, ...spanOf(one.since, one.until) });
+      past.episodes.push({
+        site,
+        alarm: alarmOf(one),
+        times: one.times,
+        ...spanOf(one.since, one.until),
+        ...(one.began_by && { beganBy: Date.parse(one.began_by) }),
+      });
     past.events.push(...(await eventsAt(cluster, site, life.from)));
     for (const { name: service } of servicesOf(plan).filter((one) => endsOf(one).includes(site)))
       past.periods.push(...(await settledPeriods(cluster, site, service, life)));

@@ -41,6 +41,8 @@ export interface Episode extends Span {
   readonly alarm: string;
   /** Above 1 if the log has joined several episodes. */
   readonly times: number;
+  /** The peer was last heard at `from`, and its silence had begun by this time. */
+  readonly beganBy?: number;
 }
 
 /** The head office's story of the whole cluster. */
