@@ -18,6 +18,7 @@ PROBE_TIMEOUT = 2
 # A server keeps talking for so long to a caller that it does not hear.
 CALL_TIMEOUT = 1
 STALL = 2
+SYN_REPEAT = 1
 HEADERS = 48
 ids = itertools.count()
 least, most = collections.Counter(), collections.Counter()
@@ -185,10 +186,14 @@ async def rest(reader, seconds):
 
 async def stream(kind, port, source, server, chunks, pause, rounds):
     """A direct connection is short, because only a new one can be carried."""
+    asked = time.time()
     reader, writer, fate = await connect(port, source, server)
     if writer is None:
         return
     began, name, is_carried = time.time(), next(ids), fate != 'direct'
+    # If its first SYN went directly, the tunnel carries it (transparency.md). TCP's own backoff then decides how long it waits.
+    if is_carried and began - asked >= SYN_REPEAT:
+        return writer.close()
     try:
         for turn in range(rounds):
             sent = b''.join(mark(port) + hashlib.shake_128(b'%d %d %d' % (name, turn, at)).digest(CHUNK) for at in range(chunks))
