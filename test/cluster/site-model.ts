@@ -37,7 +37,11 @@ export function sitesModelOf(plan: Plan, effects: readonly Effect[], isolated: (
   function lacks(host: Site, site: Site | undefined): Truth {
     if (site === undefined) return maybe();
     const { must, may } = plan.vlans?.[site] === 'new' ? not(toggled(host, site)) : toggled(host, site);
-    const unsure = through(had(`rebuilt ${host}`).may, had(`changing networks of ${site}`).may);
+    const changing = had(`changing networks of ${site}`).may;
+    const rebuilt = through(had(`rebuilt ${host}`).may, changing);
+    // A restored branch has the networks of its backup until it hears from the head office.
+    const cutOff = host === HUB ? [] : common(through(rebuilt, isolated(host)), onward(changing));
+    const unsure = union(rebuilt, cutOff);
     return { must: without(must, unsure), may: union(may, unsure) };
   }
 
