@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
+import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
 import { recipe, unpackPrometheus } from './programs.ts';
@@ -22,6 +23,32 @@ await call('POST', '/v1/changes', {
 });
 await carried('tcp');
 await carried('udp');
+
+// Some panels need connected sites, a network that has left one, and a spoofed packet.
+await call('POST', '/v1/sites', {
+  name: 'hq',
+  gateway_ids: [member(0).identity.peer_id],
+  networks: ['10.77.1.0/24'],
+});
+await call('POST', '/v1/sites', {
+  name: 'shop',
+  gateway_ids: [member(1).identity.peer_id],
+  networks: ['10.77.2.0/24', '10.77.3.0/24'],
+});
+await call('POST', '/v1/sites/connect');
+await applied([member(0), member(1)]);
+
+const shop = JSON.parse(await call('GET', '/v1/sites')).sites.find(({ name }) => name === 'shop');
+await call('PUT', `/v1/sites/${shop.id}`, { networks: ['10.77.2.0/24'] });
+await applied([member(0), member(1)]);
+await lab.exec('exit', ['ip', 'address', 'add', '10.77.2.1/32', 'dev', 'lo']);
+const SPOOF = `import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('10.77.2.1', 0)); s.sendto(b'x', ('10.91.1.10', 9))`;
+await lab.exec('exit', ['python3', '-c', SPOOF]);
+
+const targets = JSON.parse(readFileSync(join(dashboards, 'arctic.json'), 'utf8')).panels.flatMap(
+  ({ title, targets }) => targets.map(({ expr }) => ({ title, query: expr.replaceAll('$instance', '.*') })),
+);
+const sitesDown = targets.find(({ query }) => query.includes('state="down"'));
 
 t.test('promtool', async (t) => {
   const promtool = (argv: readonly string[], input = '') =>
@@ -83,11 +110,9 @@ t.test('every panel has data and every rule evaluates', async (t) => {
     300_000,
   );
 
-  for (const { title, targets } of JSON.parse(readFileSync(join(dashboards, 'arctic.json'), 'utf8')).panels)
-    for (const { expr } of targets) {
-      // The list of active conditions is empty on a healthy cluster.
-      t.ok(await series(expr.replaceAll('$instance', '.*').replace(/ > 0$/, '')), title);
-    }
+  // The lists of active conditions and of lost sites are empty on a healthy cluster.
+  for (const { title, query } of targets.filter((one) => one !== sitesDown))
+    t.ok(await series(query.replace(/ > 0$/, '')), `${title}: ${query}`);
   for (const { name, health } of (await ask('rules')).groups[0].rules) t.equal(health, 'ok', name);
 });
 
@@ -113,6 +138,7 @@ t.test('the alert fires for a branch that has lost its head office', { timeout: 
   ]);
   await holds('arctic_silent_site_service{instance="entry",site="exit",name="tills",traffic="direct"}');
   await t.resolves(holds(alert));
+  await t.resolves(holds(`${sitesDown.query} and on (site) arctic_site_state{site="shop"}`));
 
   await member(0).agent.kill();
   await holds('absent(arctic_silent_site_service)');
