@@ -16,8 +16,11 @@ const servicesAt = async (world: World, host: Site) =>
 const spreads = (world: World, by: Site, host: Site, has: (host: Site) => Promise<boolean>, line: string[]) =>
   retried(world, `${host} applies '${line.join(' ')}'`, async () => {
     if (await has(host)) return servicesApplied(world, host);
-    if (host === by || !(await has(by)))
-      await world.inTurn(`operator ${by}`, async () => (await has(by)) || run(world, by, ...line, '--yes'));
+    if (host !== by && (await has(by))) return false;
+    const attempt = async () => (await has(by)) || run(world, by, ...line, '--yes');
+    // A turn that throws fails all later turns, and a restored member refuses changes for a moment.
+    const [result] = await world.inTurn(`operator ${by}`, () => Promise.allSettled([attempt()]));
+    if (result.status === 'rejected') throw result.reason;
     return false;
   });
 
