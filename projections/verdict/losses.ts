@@ -128,9 +128,19 @@ export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Los
     one.beganBy &&
     loss.beganBy &&
     (distance(one, loss) > 0 || startOf(one) > Date.parse(loss.beganBy) + DETECTION_SPREAD_MS);
-  return lossIndex
-    .near(onset, MAX_ONSET_MS)
-    .filter((one) => !isApart(one))
+  const near = lossIndex.near(onset, MAX_ONSET_MS);
+  const silences = groupBy(
+    near.filter(({ beganBy }) => beganBy && loss.beganBy),
+    ({ host, peers }) => `${host} ${peers[0]}`,
+  );
+  // A detector tells of a silence again, with worse dates.
+  const isRepeated = (one: Loss) =>
+    !one.beganBy &&
+    one.peers.every((peer) =>
+      silences.get(`${one.host} ${peer}`)?.some((silence) => distance(silence, one) === 0),
+    );
+  return near
+    .filter((one) => !isApart(one) && !isRepeated(one))
     .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
 }
 

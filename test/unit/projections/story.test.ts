@@ -169,6 +169,27 @@ t.test('a brief outage of one link blames neither end, because other hosts may h
   t.equal(headlineFor(104, 'depot', 'shop'), 'hq was cut off from shop and depot from 100 to 104');
 });
 
+t.test("a silence dates the loss of a peer's traffic too, so it joins no earlier outage", async (t) => {
+  const silence = (peer: string, from: number, until: number) => ({
+    ...lost(peer, from, until),
+    began_by: time(from + 1),
+  });
+  const [[headline]] = told({
+    hq: {
+      conditions: [silence('depot', 100, 104), silence('shop', 104, 131)],
+      periods: [period('tills', 'exit_down', 111, 132)],
+    },
+    depot: {
+      conditions: [silence('hq', 100, 104)],
+      periods: [
+        period('stock', 'exit_down', 111, 114, { hub: { name: 'hq', service: 'tills', is_whole: true } }),
+      ],
+    },
+    ...{ shop: {}, dr: {} },
+  });
+  t.equal(headline, 'depot was unreachable from hq from 100 to 104');
+});
+
 t.test('two branches that fail in turn do not make the hub look cut off', async (t) => {
   const silence = (peer: string, from: number) => ({
     ...lost(peer, from, from + 7),
