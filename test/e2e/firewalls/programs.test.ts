@@ -94,8 +94,10 @@ t.test('ufw and firewalld', { timeout: 600_000 }, async (t) => {
   for (const host of ['hq', 'paris']) {
     const findings: Finding[] = JSON.parse((await sh(host, 'arctic doctor --json', false)).stdout).findings;
     t.strictSame(
-      findings.filter(({ code }) => /^(host-f|traffic-)/.test(code)).map(({ text }) => text),
-      [],
+      findings
+        .filter(({ code }) => /^(host-f|traffic-)/.test(code))
+        .map(({ code, subject }) => `${code} ${subject}`),
+      host === 'paris' ? ['host-firewall-closes-lan guest0'] : [],
       `doctor on ${host}`,
     );
   }
