@@ -18,7 +18,7 @@ const ROOMS = {
   'src/gossip': ['events', 'projections', 'src/commands', 'src/identity'],
   'src/rules': ['events', 'projections', ...NFT_BUILDERS],
   'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines', 'src/rules'],
-  'src/kernel': ['src/native', 'events/group-by.ts', 'events/clock.ts'],
+  'src/kernel': ['src/native', 'events/clock.ts'],
   'src/engines': ['src/kernel', 'src/native'],
   'src/line-test': ['events', 'src/kernel', 'src/native'],
   'src/native': ['src/installation.ts'],
@@ -100,7 +100,7 @@ const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
       comment: "use `import type` for another room's contract",
       severity: 'error',
       from,
-      to: { path: CONTRACTS, pathNot: open },
+      to: { path: CONTRACTS, pathNot: open, dependencyTypesNot: ['type-only', 'type-import'] },
     },
   ];
 });
@@ -135,7 +135,7 @@ module.exports = {
       comment: 'a static import would load the add-on with every command',
       severity: 'error',
       from: { path: AGENT_COMMAND },
-      to: { path: AGENT, dynamic: false },
+      to: { path: AGENT, dynamic: false, dependencyTypesNot: ['type-import'] },
     },
     {
       name: 'every-file-has-a-room',

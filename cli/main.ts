@@ -1,5 +1,5 @@
 #!/usr/bin/env -S node --
-// The -- keeps Node 20 from taking our own --env-file for its own.
+// The -- keeps Node from taking our own --env-file for its own.
 // This file is bundled alone and for old Node versions, so that it can say why the rest does not load.
 import { EXIT } from '../events/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
@@ -20,12 +20,9 @@ function refuse(message: string): number {
   return EXIT.configuration;
 }
 
-const ordinal = (version: string): number =>
-  version.split('.').reduce((sum, part) => sum * 1_000 + Number.parseInt(part, 10), 0);
-
 async function start(): Promise<number> {
-  const oldest = manifest.engines.node.replace(/^\^| .*/g, '');
-  if (ordinal(process.versions.node) < ordinal(oldest))
+  const oldest = Number(manifest.engines.node.replace('>=', ''));
+  if (Number.parseInt(process.versions.node, 10) < oldest)
     return refuse(
       `Arctic needs Node.js ${oldest} or newer, but ${process.execPath} is ${process.version}: install a newer one, or ` +
         "Arctic's .deb or release archive, both of which include Node.js.",

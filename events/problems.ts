@@ -16,16 +16,7 @@ export type Fault = (typeof FAULTS)[number];
  * `entry` and `exit`: the same, or the site alone is at fault and is that end of the service.
  */
 export type Link =
-  | 'reporter'
-  | 'either'
-  | 'lost'
-  | 'uplink'
-  | 'owner'
-  | 'ends'
-  | 'tunnel'
-  | 'service'
-  | 'entry'
-  | 'exit';
+  'reporter' | 'either' | 'lost' | 'uplink' | 'owner' | 'ends' | 'tunnel' | 'service' | 'entry' | 'exit';
 
 export interface Problem<Code extends string = string> {
   /** The condition says the same as a period of its service with one of these causes. */

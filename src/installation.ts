@@ -53,8 +53,6 @@ export function loadFault(error: unknown): string | undefined {
   const { message } = error;
   const code = 'code' in error ? String(error.code) : '';
   const named = /'([^']+)'/.exec(message)?.[1] ?? 'a file';
-  // The package `bindings` lists the paths that it tried.
-  if ('tries' in error) return "SQLite's binary better_sqlite3.node is missing";
   if (code.endsWith('MODULE_NOT_FOUND')) return `${named} is missing`;
   if (code !== 'ERR_DLOPEN_FAILED') return loadFault(error.cause);
   if (!/NODE_MODULE_VERSION|self-register|undefined symbol/.test(message))

@@ -1,5 +1,5 @@
 /** fast-check with a fixed seed. Its own default is a random one, which would make every run a search. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { firstSeed } from './seeds.ts';
 
 fc.configureGlobal({ seed: firstSeed(1) });

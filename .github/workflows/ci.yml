@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 90
     # Debian 12's formatters and linters decide. The tests make network namespaces and mounts, so they need privileges.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -24,7 +24,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       # Test machines mount overlays, which need another file system than the container's own.
       options: --privileged --init --volume /tmp --volume /var/cache/arctic-lab
     env:

@@ -31,7 +31,7 @@ const sumOf = (pieces: readonly string[]): string =>
 /** The first cells of a row in which every cell is quoted. */
 function cellsIn(line: string, count: number): readonly string[] {
   const cells: string[] = [];
-  for (let start = line.indexOf('"'); start >= 0 && cells.length < count; ) {
+  for (let start = line.indexOf('"'); start >= 0 && cells.length < count;) {
     let end = line.indexOf('"', start + 1);
     while (end >= 0 && line[end + 1] === '"') end = line.indexOf('"', end + 2);
     if (end < 0) break;

@@ -1,7 +1,6 @@
 /** The access rules and the routes that were in force in the period of a report, each with the person who decided on it. */
 import type { Opening } from '../../events/audit/summary.ts';
 import { reasonOf } from '../../events/explanation.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { siteText } from '../../events/sites.ts';
 import { ruleText } from '../../events/text/access-text.ts';
 import { actorName } from '../../events/text/describe.ts';
@@ -48,7 +47,7 @@ export function grantsOf(
     until: Math.min(one.until, index.memberOf(one.value.entry).until),
   }));
   const groups = [
-    ...groupBy(
+    ...Map.groupBy(
       ofMembers.filter(wasInForce),
       ({ value, event, until }) => `${value.service_id} ${event.correlation_id} ${Math.floor(until / 1_000)}`,
     ).values(),

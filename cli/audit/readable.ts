@@ -1,6 +1,5 @@
 /** The plaintext of a bundle's report by pair of sites. Traffic through a hub is readable if either of its two services is. */
 import type { Opening } from '../../events/audit/summary.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { bitsOf } from '../../events/net/cidr.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -36,7 +35,7 @@ const lengthOf = (all: readonly Stretch[]): number =>
   all.reduce((ms, { from, until }) => ms + until - from, 0);
 
 function passagesIn(terms: Terms, { siteOf }: SiteIndex): readonly Passage[] {
-  const networks = groupBy(
+  const networks = Map.groupBy(
     terms.networks.map(({ value }) => ({ owner: value.owner, bits: bitsOf(value.cidr) })),
     ({ owner }) => owner,
   );
@@ -56,9 +55,9 @@ function passagesIn(terms: Terms, { siteOf }: SiteIndex): readonly Passage[] {
     ...{ source: siteOf(value.entry, from), hub: siteOf(value.exit, from) },
   }));
   const onward = new Map(
-    [...groupBy(routes, ({ source }) => source)].map(([site, own]) => [
+    [...Map.groupBy(routes, ({ source }) => source)].map(([site, own]) => [
       site,
-      [...groupBy(own, ({ hub }) => hub)].map(([target, all]) => ({ target, times: joined(all) })),
+      [...Map.groupBy(own, ({ hub }) => hub)].map(([target, all]) => ({ target, times: joined(all) })),
     ]),
   );
   const all = routes.flatMap(({ value, source, hub, ...term }) =>
@@ -69,7 +68,7 @@ function passagesIn(terms: Terms, { siteOf }: SiteIndex): readonly Passage[] {
       ),
   );
   return [
-    ...groupBy(
+    ...Map.groupBy(
       all.filter(lasts),
       (one) => `${one.service_id} ${one.source} ${one.hub} ${one.target}`,
     ).values(),
@@ -79,8 +78,8 @@ function passagesIn(terms: Terms, { siteOf }: SiteIndex): readonly Passage[] {
 function exposuresIn({ plaintext = [], collected }: Findings, terms: Terms, index: SiteIndex) {
   const { planOf, nameOf } = indexRoster(collected.roster);
   const passages = plaintext.length === 0 ? [] : passagesIn(terms, index);
-  const toHub = groupBy(passages, ({ service_id }) => service_id);
-  const fromHub = groupBy(passages, ({ hub, target }) => `${hub} ${target}`);
+  const toHub = Map.groupBy(passages, ({ service_id }) => service_id);
+  const fromHub = Map.groupBy(passages, ({ hub, target }) => `${hub} ${target}`);
   const networks = terms.networks.map(({ value, from }) => ({ ...value, from, bits: bitsOf(value.cidr) }));
   /** The last site that had the network. The correction of a typo names it only afterwards. */
   function ownerOf(cidr: string, ms: number): string | undefined {
@@ -114,7 +113,7 @@ function exposuresIn({ plaintext = [], collected }: Findings, terms: Terms, inde
 export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): Opening['readable'] {
   const named = (id: string) => ({ id, name: index.nameOf(id) });
   const pairs = [
-    ...groupBy(exposuresIn(findings, terms, index), ({ source, target }) => `${source} ${target}`),
+    ...Map.groupBy(exposuresIn(findings, terms, index), ({ source, target }) => `${source} ${target}`),
   ]
     .map(([pair, own]) => {
       const [source = '', target = ''] = pair.split(' ');
@@ -128,7 +127,7 @@ export function readableOf(findings: Findings, terms: Terms, index: SiteIndex): 
       };
     })
     .sort((a, b) => compareTexts(a.from.name, b.from.name) || compareTexts(a.to.name, b.to.name));
-  const rows = groupBy(pairs, ({ from, all, counted }) => JSON.stringify([from.id, all, counted]));
+  const rows = Map.groupBy(pairs, ({ from, all, counted }) => JSON.stringify([from.id, all, counted]));
   return [...rows.values()].flatMap((alike) => {
     const [first] = alike;
     if (first === undefined) return [];

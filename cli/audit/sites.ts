@@ -2,7 +2,6 @@
 import { percentText } from '../../events/audit/report-opening.ts';
 import { spreadsheetRow } from '../../events/audit/report-rows.ts';
 import type { Opening } from '../../events/audit/summary.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
 import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
@@ -21,7 +20,7 @@ export type SiteIndex = ReturnType<typeof indexSites>;
 export function indexSites({ collected: { roster } }: Findings, { hosts, fold }: Terms) {
   const { nameOf: hostName } = indexRoster(roster);
   const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
-  const byHost = groupBy(hosts, ({ key }) => key);
+  const byHost = Map.groupBy(hosts, ({ key }) => key);
   const gateways = [...byHost].flatMap(([peer_id, terms]) =>
     terms.flatMap((term) => {
       const { from, until } = overlapOf(term, members.get(peer_id) ?? term);
@@ -29,7 +28,7 @@ export function indexSites({ collected: { roster } }: Findings, { hosts, fold }:
       return isSetup ? [] : { peer_id, site: term.value ?? peer_id, from, until };
     }),
   );
-  const ofHost = groupBy(gateways, ({ peer_id }) => peer_id);
+  const ofHost = Map.groupBy(gateways, ({ peer_id }) => peer_id);
   return {
     gateways: gateways.filter(lasts),
     memberOf: (id: string): Stretch => members.get(id) ?? { from: 0, until: 0 },
@@ -46,7 +45,7 @@ export function sitesOf(
   terms: Terms,
   index: SiteIndex,
 ): Opening['sites'] {
-  const states = groupBy(
+  const states = Map.groupBy(
     [
       ...merged.merged.flatMap(({ incident }) => statesIn(incident)),
       ...members.flatMap(({ peer_id, lacking }) =>
@@ -55,9 +54,9 @@ export function sitesOf(
     ],
     ({ peer_id }) => peer_id,
   );
-  const networks = groupBy(terms.networks, ({ value }) => value.owner);
+  const networks = Map.groupBy(terms.networks, ({ value }) => value.owner);
   const lives = new Map(terms.sites.map((one) => [one.key, one]));
-  return [...groupBy(index.gateways, ({ site }) => site)]
+  return [...Map.groupBy(index.gateways, ({ site }) => site)]
     .flatMap(([id, all]) => {
       const site = lives.get(id);
       // A site counts from its first gateway on, and a host only while it is a member without a site.

@@ -1,7 +1,6 @@
 /** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
 import { spreadsheetRow } from '../../events/audit/report-rows.ts';
 import type { Opening, ReportSummary } from '../../events/audit/summary.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import {
   evidenceOf,
@@ -60,7 +59,7 @@ function totalsOf(findings: Findings): ReportSummary['services'] {
     plaintext,
   } = findings;
   const { nameOf } = indexRoster(roster);
-  const byService = groupBy(periodsIn(findings), ({ service_id }) => service_id);
+  const byService = Map.groupBy(periodsIn(findings), ({ service_id }) => service_id);
   const sum = (all: readonly Stretch[]): number => all.reduce((ms, { from, until }) => ms + until - from, 0);
   return roster.services
     .flatMap(({ id, name, plans, until }) => {

@@ -196,7 +196,7 @@ function fileSink(path: string): Sink {
     write: async (piece) =>
       guarded(() => {
         const bytes = Buffer.from(piece);
-        for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at);
+        for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);
       }),
     finish: () =>
       guarded(() => {

@@ -1,5 +1,4 @@
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { printable } from '../../events/text/describe.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import type { Directory } from '../../projections/history/directory.ts';
@@ -287,7 +286,7 @@ function differences(result: StateCompared, names: Names, style: Style, isBrief:
     }
   }
   if (counted.size > 0) lines.push('');
-  for (const [name, { length }] of groupBy(counted, ({ projection }) => projection))
+  for (const [name, { length }] of Map.groupBy(counted, ({ projection }) => projection))
     lines.push(
       `${style.bold(`${name}:`)} ${length} ${length === 1 ? 'difference' : 'differences'}; see --projection ${name}`,
     );

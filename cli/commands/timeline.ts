@@ -1,7 +1,6 @@
 /** `arctic history` without an argument: the timeline of the cluster. */
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { REQUEST_MS } from '../../projections/history/site-changes.ts';
@@ -86,7 +85,7 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
     const host = roster.members.find(({ id }) => id === peer_id)?.name ?? peer_id;
     const narrowed = FILTERS.flatMap((name) => (input.text(name) ? `${name} ${input.text(name)}` : []));
     const lines = timelineLines(answer, context.output, input.flag('details'));
-    const silent = groupBy(
+    const silent = Map.groupBy(
       answer.missing.filter(({ explained }) => input.flag('details') || !explained),
       ({ error }) => error,
     );

@@ -220,7 +220,7 @@ export const top: Run = async (context, input) => {
   const names = await peerNames(client);
   const clientsNow = watchClients(client, { names, only }, context.clock);
   let before = await client.get('/v1/traffic');
-  for (let silent = false; ; ) {
+  for (let silent = false; ;) {
     try {
       const interval = await watchInterval(client, before, seconds);
       await present(context, { names, only, live }, interval, await clientsNow());

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { type AccessTerms, termsKey } from '../../events/access.ts';
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { portRanges } from '../../events/net/route-choice.ts';
 import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
@@ -96,7 +95,7 @@ function exportedRules({ access = [], sites = [] }: ClusterState, left: string[]
     if (spec === undefined) left.push(`access rule ${rule.id} is left out: its site was deleted`);
     return spec ?? [];
   });
-  return [...groupBy(rules, (rule) => termsKey(rule as AccessTerms)).values()].flatMap((same) =>
+  return [...Map.groupBy(rules, (rule) => termsKey(rule as AccessTerms)).values()].flatMap((same) =>
     same.slice(0, 1),
   );
 }

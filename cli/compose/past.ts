@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../events/errors.ts';
 import { FEATURES, supports } from '../../events/features.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { isVoid } from '../../events/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
@@ -197,7 +196,7 @@ export function wantedPast(
     // A route that had outlived its site matched nothing.
     return sitesNamedBy(route).every((id) => siteNames.has(id)) ? withSitesRenamed([route], siteNames) : [];
   });
-  const routes = groupBy(pastRoutes, ({ service_id }) => service_id);
+  const routes = Map.groupBy(pastRoutes, ({ service_id }) => service_id);
   const current = new Map(state.services.map((service) => [service.id, service]));
   const pastServices = past.services
     .filter((row) => isTouched(show(row, 'id')))

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Effect } from '../../events/effect.ts';
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
 import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
@@ -87,13 +86,7 @@ export interface RemoveService {
 }
 
 export type Change =
-  | AddPeer
-  | ChangePeer
-  | SiteChange
-  | AccessChange
-  | AddService
-  | ChangeService
-  | RemoveService;
+  AddPeer | ChangePeer | SiteChange | AccessChange | AddService | ChangeService | RemoveService;
 
 /** An earlier command or run whose effect a change would undo; `text` describes the first of its `events`. */
 export interface Undone {
@@ -311,7 +304,7 @@ function matchServices<W extends WantedService, S extends ServiceState>(
   const free = new Set(current);
   const matchBy = (keyOf: (service: W | S) => string | undefined, choose: (found: S[]) => S | undefined) => {
     if (matched.size === wanted.length || free.size === 0) return;
-    const groups = groupBy(free, keyOf);
+    const groups = Map.groupBy(free, keyOf);
     for (const service of wanted.filter((one) => !matched.has(one))) {
       const chosen = choose(groups.get(keyOf(service))?.filter((one) => free.has(one)) ?? []);
       if (chosen === undefined) continue;
@@ -384,7 +377,7 @@ function planRoutes(wanted: readonly RouteSpec[], current: readonly RouteState[]
     if (wantedKeys.has(key)) currentByKey.set(key, route);
     else unwanted.push(route);
   }
-  const spare = groupBy(unwanted, trafficOf);
+  const spare = Map.groupBy(unwanted, trafficOf);
   const added: RouteSpec[] = [];
   const changed: { before: RouteState; after: RouteSpec }[] = [];
   for (const route of wanted) {

@@ -1,5 +1,4 @@
 /** The report of `doctor` with the sites as its subject: a lost gateway is a problem of its site, and its consequences are left out. */
-import { groupBy } from '../../events/group-by.ts';
 import { connectedText } from '../../projections/verdict/site-text.ts';
 import { illLines } from '../text/sites.ts';
 import { type AreaReport, type Report, stateOf, type Traced } from './report.ts';
@@ -36,7 +35,7 @@ export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
   const shown = report.findings.filter(isShown).map(reworded);
   // The two gateways of a lost site are one problem.
   const losses = [
-    ...groupBy(shown.filter(isLoss), ({ about }) => siteOf.get(about?.id ?? '')).values(),
+    ...Map.groupBy(shown.filter(isLoss), ({ about }) => siteOf.get(about?.id ?? '')).values(),
   ].flatMap(([first]) => first ?? []);
   const findings = [...losses, ...shown.filter((one) => !isLoss(one))];
   const ill = illLines(sites, MAX_NAMES);

@@ -1,4 +1,3 @@
-import { groupBy } from '../../events/group-by.ts';
 import { worst } from '../../projections/verdict/incidents.ts';
 import { traceFindings } from '../../projections/verdict/lost-sites.ts';
 import { rosterOf } from '../../projections/verdict/roster.ts';
@@ -98,7 +97,7 @@ const INDENT = '    ';
 /** One entry for each kind. They end with their cause, so only a bypass keeps its command, which stops the plaintext. */
 function consequenceLines(consequences: readonly Finding[], most: number, width: number): readonly string[] {
   const indent = `${INDENT}  `;
-  return [...groupBy(consequences, ({ code }) => code)].flatMap(([code, alike]) => {
+  return [...Map.groupBy(consequences, ({ code }) => code)].flatMap(([code, alike]) => {
     const others = alike.slice(1).flatMap(({ subject }) => subject ?? []);
     const also = others.length > 0 ? ` The same applies to ${listText(others)}.` : '';
     const steps =
@@ -121,7 +120,7 @@ function findingLines(
   showAll: string,
 ): readonly string[] {
   const folded = (text: string) => fold(printable(text), width, INDENT);
-  return [...groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
+  return [...Map.groupBy(findings, ({ code }) => code).values()].flatMap((alike) => {
     const lines = alike
       .slice(0, most)
       .flatMap(({ code, about, text, steps, severity }) => [

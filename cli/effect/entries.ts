@@ -1,6 +1,5 @@
 /** The parts of an effect that only each entry knows: its own networks, and the use of its routes. Neither fails a command. */
 import type { Effect, Named, RouteUsage } from '../../events/effect.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { Networks } from '../../projections/effect/effect.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
@@ -85,11 +84,11 @@ export function entriesOf(client: Client) {
       const used = effect.changes.flatMap(({ entry, before: { hops } }) =>
         hops[0] ? { entry, ...hops[0] } : [],
       );
-      const byEntry = groupBy(used, ({ entry }) => entry.id);
+      const byEntry = Map.groupBy(used, ({ entry }) => entry.id);
       const { of } = await usage(
         [...byEntry.values()].flatMap(([first]) => first?.entry ?? []),
         (id) =>
-          [...groupBy(byEntry.get(id) ?? [], ({ service }) => service.id)].map(([service, hops]) => ({
+          [...Map.groupBy(byEntry.get(id) ?? [], ({ service }) => service.id)].map(([service, hops]) => ({
             service,
             routes: [...new Set(hops.map(({ route }) => route))].join(),
           })),

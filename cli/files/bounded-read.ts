@@ -11,7 +11,7 @@ export function readBounded(path: string, mostBytes = SMALL_FILE_BYTES): Buffer 
   const file = openSync(path, 'r');
   try {
     const bytes = Buffer.alloc(mostBytes + 1);
-    for (let length = 0; length <= mostBytes; ) {
+    for (let length = 0; length <= mostBytes;) {
       const read = readSync(file, bytes, length, bytes.length - length, null);
       if (read === 0) return bytes.subarray(0, length);
       length += read;

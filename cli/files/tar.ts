@@ -98,7 +98,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
   }
   async function exactly(size: number): Promise<Buffer> {
     const parts: Buffer[] = [];
-    for (let left = size; left > 0; ) {
+    for (let left = size; left > 0;) {
       const part = await take(left);
       if (part.length === 0) throw new RangeError('the archive is truncated');
       parts.push(part);

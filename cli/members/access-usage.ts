@@ -1,5 +1,4 @@
 /** Adds up the counts of the access rules. Each host counts the connections that it allows at their entry, and those that it denies. */
-import { groupBy } from '../../events/group-by.ts';
 import type { AccessRule } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
@@ -36,7 +35,7 @@ export async function withUsage(
     const names = lacking.length > MAX_NAMED ? `${lacking.length} hosts` : lacking.join(', ');
     context.terminal.note(printable(`Note: the counts lack the connections of ${names}.`));
   }
-  const uses = groupBy(
+  const uses = Map.groupBy(
     replies.flatMap(({ answer }) => answer?.rules ?? []),
     ({ key }) => key,
   );

@@ -2,7 +2,6 @@
 
 import type { Static } from 'typebox';
 import { EXIT } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { OUTAGE_EVENTS } from '../../events/problems.ts';
 import { isPosition, utcText } from '../../events/time/moment.ts';
 import { lapseText } from '../../events/time/period.ts';
@@ -132,7 +131,7 @@ export async function withEntries(
   // A period names the host that recorded it.
   const answering = all.filter(({ answer }) => answer !== null);
   const idOf = (name: string) => answering.findLast((one) => one.name === name)?.peer_id ?? name;
-  const byHost = groupBy(labelled, ({ entry: name }) => idOf(name));
+  const byHost = Map.groupBy(labelled, ({ entry: name }) => idOf(name));
   const ids = new Set([...answering.map(({ peer_id }) => peer_id), ...byHost.keys()]);
   const records = [...ids].map((id) => [id, { periods: byHost.get(id) ?? [] }] as const);
   const cutOff = Math.max(...answers.map((one) => one.access_count - one.access.length));

@@ -1,5 +1,4 @@
 /** Usage by site. The agents count by peer, and a site is the sum of its gateways. */
-import { groupBy } from '../../events/group-by.ts';
 import type { SiteList } from '../../projections/verdict/roster.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 
@@ -29,7 +28,7 @@ const sumOf = <One extends object>(all: readonly One[]): One =>
   );
 
 function joined(rows: readonly Row[], by: string): readonly Row[] {
-  const sums = [...groupBy(rows, ({ key }) => key).values()].map(sumOf);
+  const sums = [...Map.groupBy(rows, ({ key }) => key).values()].map(sumOf);
   return by === 'day'
     ? sums
     : sums.sort((a, b) => Number(a.key === null) - Number(b.key === null) || sizeOf(b) - sizeOf(a));

@@ -42,7 +42,7 @@ export async function followChain(
   const hops: Hop[] = [];
   const visited = [first.host];
   // An older agent sends no `next`.
-  for (let answer = first; answer.next; ) {
+  for (let answer = first; answer.next;) {
     const { hub, hub_id, via } = answer.next;
     const add = (way: Hop['way'], text: string, service: string | null = null) =>
       hops.push({ hub, way, service, text });

@@ -67,13 +67,7 @@ export interface Joining {
 }
 
 type WithoutDefault =
-  | 'site'
-  | 'reach'
-  | 'nextClients'
-  | 'keepSource'
-  | 'uplinks'
-  | 'tproxyPort'
-  | 'tunnelPort';
+  'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks' | 'tproxyPort' | 'tunnelPort';
 
 /** The answers, with a default for each one that is missing. */
 export interface Plan

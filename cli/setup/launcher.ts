@@ -27,7 +27,7 @@ export function putLauncher(root: string): Step {
   const findsNode = words.length === 1 || /^\/usr(\/local)?\/bin\//.test(process.execPath);
   if (command !== undefined && findsNode && realpathSync(command) === words.at(-1))
     return { what: command, done: 'unchanged' };
-  // Node 20 would take our --env-file for its own.
+  // Node would take our --env-file for its own.
   if (words.length > 1) words.splice(-1, 0, '--');
   return putFile(path, `${HEADER}exec ${words.map(shellWord).join(' ')} "$@"\n`, 0o755);
 }

@@ -3,7 +3,6 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { formatAddress, splitAddress } from '../../events/net/address.ts';
 import type { DataPorts } from '../../events/net/data-ports.ts';
 import type { BranchReach } from '../../events/sites.ts';
@@ -165,7 +164,7 @@ const leftOutLines = (
   key: Line['key'],
   placed: readonly string[],
 ): readonly Line[] =>
-  [...groupBy(leftOutOf(world, plan, placed), ({ reason }) => reason)].map(([reason, all]) =>
+  [...Map.groupBy(leftOutOf(world, plan, placed), ({ reason }) => reason)].map(([reason, all]) =>
     line(key, 'Left out', `${all.map(({ cidr, name }) => `${cidr} on ${name}`).join(', ')} (${reason})`),
   );
 

@@ -1,5 +1,4 @@
 /** The lines of an incident: its first cause, and its consequences below it. */
-import { groupBy } from '../../events/group-by.ts';
 import { utcText } from '../../events/time/moment.ts';
 import type { Consequence, Incident, Story } from '../../projections/verdict/story.ts';
 import {
@@ -50,7 +49,7 @@ export function storyEntries(
 ): readonly ListEntry[] {
   const timeText = (time: string): string => withoutDay(utcText(time), day);
   const maxNames = details ? Number.POSITIVE_INFINITY : MAX_NAMES;
-  const silent = groupBy(
+  const silent = Map.groupBy(
     missing.filter(({ explained }) => details || !explained),
     ({ error }) => error,
   );

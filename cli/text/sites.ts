@@ -1,5 +1,4 @@
 /** The sites in `status` and `doctor`. */
-import { groupBy } from '../../events/group-by.ts';
 import type { SiteState } from '../../projections/verdict/site-states.ts';
 import { connectedText, countsText, illFirst } from '../../projections/verdict/site-text.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
@@ -13,7 +12,7 @@ const MAX_ROWS = 8;
 /** One line for each state that is not `connected`: `oslo and rome: down`. */
 export function illLines(sites: readonly SiteState[], maxNames: number): readonly string[] {
   const ill = illFirst(sites).filter(({ state }) => state !== 'connected');
-  return [...groupBy(ill, ({ text }) => text)].map(([text, all]) => {
+  return [...Map.groupBy(ill, ({ text }) => text)].map(([text, all]) => {
     const names = all.map(({ name }) => name);
     return `${listText(names, maxNames)}: ${text}`;
   });

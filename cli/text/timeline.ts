@@ -1,5 +1,4 @@
 /** The cluster's timeline for a terminal: an entry wraps and is never cut. In a pipe it is one line. */
-import { groupBy } from '../../events/group-by.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
 import { utcText } from '../../events/time/moment.ts';
 import { briefFates, lengthOf } from '../../projections/verdict/story-text.ts';
@@ -55,7 +54,7 @@ export function timelineLines(
       ...one.details.map((text) => wrapped(`- ${text}`, INDENT)),
     ];
   }
-  return [...groupBy(entries, ({ time }) => time.slice(0, 10))].flatMap(([day, all]) => [
+  return [...Map.groupBy(entries, ({ time }) => time.slice(0, 10))].flatMap(([day, all]) => [
     style.bold(day),
     ...all.flatMap(linesOf),
   ]);

@@ -60,7 +60,7 @@ export function createAuditKeys(
     report(sealedBy) {
       const trust = new Map<PeerId, KeyTrust>();
       for (const [origin, { text }] of keys) if (roots.includes(text)) trust.set(origin, 'pinned');
-      for (let grown = true; grown; ) {
+      for (let grown = true; grown;) {
         grown = false;
         for (const [origin, { text }] of keys) {
           if (trust.has(origin)) continue;

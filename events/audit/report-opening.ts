@@ -1,5 +1,4 @@
 /** The first sections of `report.html`, which answer by site. A change of the output needs a new format (report-page.ts). */
-import { groupBy } from '../group-by.ts';
 import { type Content, type Html, html, lengthText, note, short, table, timeText } from './html.ts';
 import type { Opening, ReportSummary } from './summary.ts';
 
@@ -102,7 +101,7 @@ ${more_routes > 0 && html`<p class="caution">This table lacks ${String(more_rout
 }
 
 function completeness({ lacking }: ReportSummary): Html {
-  const gaps = [...groupBy(lacking, ({ name }) => name)].map(([name, own]) => {
+  const gaps = [...Map.groupBy(lacking, ({ name }) => name)].map(([name, own]) => {
     const ms = own.reduce((sum, { from, until }) => sum + Date.parse(until) - Date.parse(from), 0);
     return `${lengthText(ms)} of ${name}`;
   });

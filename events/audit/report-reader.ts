@@ -27,7 +27,7 @@ function* recordsOf(
   let line = 1;
   while (cell.lastIndex < text.length) {
     const record = { line, cells: [] as string[] };
-    for (let end = delimiter; end === delimiter; ) {
+    for (let end = delimiter; end === delimiter;) {
       const [, quoted, bare = '', next = ''] = cell.exec(text) ?? [];
       record.cells.push(quoted?.replaceAll('""', '"') ?? bare);
       if (quoted?.includes('\n')) line += quoted.split('\n').length - 1;

@@ -1,6 +1,5 @@
 /** Exports that follow each other. Positions and times differ from host to host, so a series is joined by its chains. */
 import { ArcticError } from '../errors.ts';
-import { groupBy } from '../group-by.ts';
 import type { LogReader } from '../log/contract.ts';
 import { chainKey } from '../log/heads.ts';
 import { isoTime } from '../time/hlc.ts';
@@ -47,7 +46,7 @@ const startOf = ({ filter }: Part): number => boundMs(filter.since) ?? Number(fi
 
 /** Files of several hosts are one series if one host continues another. They are a series for each host if all begin together. */
 export function checkSeries(given: readonly Part[], nameOf: (id: string) => string): SeriesVerdict {
-  const byHost = [...groupBy(given, ({ exporter }) => exporter).values()];
+  const byHost = [...Map.groupBy(given, ({ exporter }) => exporter).values()];
   const starts = new Set(byHost.map((parts) => Math.min(...parts.map(startOf))));
   if (byHost.length === 1 || starts.size > 1) return checkOneSeries(given, nameOf);
   const each = byHost.map((parts) => checkOneSeries(parts, nameOf));
@@ -85,7 +84,7 @@ function checkOneSeries(given: readonly Part[], nameOf: (id: string) => string):
       faults.push(`${previous.file} and ${part.file} are of different clusters`);
   }
   const pieces = parts.flatMap((part) => part.covers.map((cover) => ({ ...cover, part })));
-  for (const chain of groupBy(pieces, ({ origin, stream }) => chainKey(origin, stream)).values()) {
+  for (const chain of Map.groupBy(pieces, ({ origin, stream }) => chainKey(origin, stream)).values()) {
     const [first] = chain;
     if (first === undefined) continue;
     const events = (from: number, to: number): string =>

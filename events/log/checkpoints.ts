@@ -39,7 +39,7 @@ export function createCheckpointReads(queries: RowQueries, path: string): Checkp
       read('WHERE origin = ? AND size <= ? ORDER BY size DESC LIMIT 1', origin, upTo)[0],
     all: () => (exists() ? read('ORDER BY origin, size') : []),
     *hashes(origin, after, until, stream = 'config') {
-      for (let at = after; at < until; ) {
+      for (let at = after; at < until;) {
         const rows = lookUp(queries, {
           terms: [
             ['origin', '= ?', origin],

@@ -99,16 +99,10 @@ function sortedKeys(object: object): readonly string[] {
   return keys;
 }
 
-/**
- * True when the text has no unpaired surrogate (String.prototype.isWellFormed is ES2024). The first pattern, which has most
- * texts pass, costs a tenth of the second.
- */
-const wellFormed = (text: string): boolean => !/[\ud800-\udfff]/.test(text) || !/\p{Surrogate}/u.test(text);
-
 function assertJson(value: unknown, pointer: string, depth: number): void {
   switch (typeof value) {
     case 'string':
-      if (!wellFormed(value)) throw refusal(pointer, 'holds an unpaired surrogate');
+      if (!value.isWellFormed()) throw refusal(pointer, 'holds an unpaired surrogate');
       return;
     case 'number':
       if (!Number.isFinite(value)) throw refusal(pointer, `is ${value}, which JSON cannot carry`);
@@ -132,7 +126,7 @@ function assertJson(value: unknown, pointer: string, depth: number): void {
     // An absent optional field.
     if (item === undefined) continue;
     const at = `${pointer}/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
-    if (!wellFormed(key)) throw refusal(at, 'has an unpaired surrogate in its name');
+    if (!key.isWellFormed()) throw refusal(at, 'has an unpaired surrogate in its name');
     // JSON data has no behaviour.
     if (typeof item === 'function') throw refusal(at, 'is a function, which JSON cannot carry');
     assertJson(item, at, depth + 1);

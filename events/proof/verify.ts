@@ -97,7 +97,7 @@ function verifyAll(queries: RowQueries, path: string, onProgress?: (position: nu
     keyConflicts: fault === undefined ? findKeyConflicts(queries, pinned) : [],
   });
 
-  for (let after = 0, size = PAGE_SIZE; ; ) {
+  for (let after = 0, size = PAGE_SIZE; ;) {
     let rows: EventRow[];
     try {
       rows = queries.all<EventRow>(

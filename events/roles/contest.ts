@@ -8,7 +8,6 @@
  * A limited member can sign thousands of claims, so no step compares each claim with each other one.
  */
 import type { PeerId } from '../brand.ts';
-import { groupBy } from '../group-by.ts';
 import { type Acceptance, type Claim, type Fork, isConsented, type Limit, type Raise } from './claims.ts';
 import { covers, ENDLESS, merged, type Span } from './spans.ts';
 
@@ -49,9 +48,9 @@ function contest(claims: readonly Claim[]): Outcome {
     if (accepted.has(key) && !contestable.has(key) && !isConsented(limit)) contestable.add(key);
   }
   const vows = acceptances.filter(({ origin, limit }) => !contestable.has(`${origin} ${limit}`));
-  const againstEach = groupBy([...limits, ...forks], ({ peer }) => peer);
-  const raisesOf = groupBy(raises, ({ peer }) => peer);
-  const vowsOf = groupBy(vows, ({ origin }) => origin);
+  const againstEach = Map.groupBy([...limits, ...forks], ({ peer }) => peer);
+  const raisesOf = Map.groupBy(raises, ({ peer }) => peer);
+  const vowsOf = Map.groupBy(vows, ({ origin }) => origin);
   const counts = new Map<Contestant, boolean>();
 
   /** The claims against an origin that have not fallen, and its vows, each with the numbers that it applies to. */
@@ -96,7 +95,7 @@ function contest(claims: readonly Claim[]): Outcome {
 
   /** The first claim that wins a cycle, with the claims that it beats. */
   function winnerAmong(undecided: readonly Contestant[]) {
-    for (const [origin, own] of groupBy(undecided, (claim) => claim.origin)) {
+    for (const [origin, own] of Map.groupBy(undecided, (claim) => claim.origin)) {
       const obstacles = obstaclesOf(origin);
       const [verdictOn, bound] = [verdictsBy(obstacles), merged(obstacles.flatMap(boundBy))];
       const claim = own.find((one) => verdictOn(one) === 'contested' && !covers(bound, one.seq));
@@ -114,7 +113,7 @@ function contest(claims: readonly Claim[]): Outcome {
   while (undecided.length > 0) {
     const before = counts.size;
     // The order changes no result. Raises that have fallen need not be read, so an origin with many waits for their authors.
-    const origins = [...groupBy(undecided, ({ origin }) => origin)].sort(
+    const origins = [...Map.groupBy(undecided, ({ origin }) => origin)].sort(
       ([a], [b]) => (raisesOf.get(a)?.length ?? 0) - (raisesOf.get(b)?.length ?? 0),
     );
     for (const [origin, own] of origins) {

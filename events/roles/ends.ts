@@ -1,6 +1,5 @@
 /** Decides where the history of each former member ends, from the pins that full members have signed. */
 import type { EventId, PeerId } from '../brand.ts';
-import { groupBy } from '../group-by.ts';
 import type { Claim, Pin } from './claims.ts';
 
 /** The last event of a former member that counts. */
@@ -27,7 +26,7 @@ export function endsOf(
   claims: readonly Claim[],
   isFull: (claim: Claim) => boolean,
 ): ReadonlyMap<PeerId, End> {
-  const about = groupBy(
+  const about = Map.groupBy(
     claims.flatMap((claim) => {
       if (claim.kind !== 'pin' && claim.kind !== 'removal' && claim.kind !== 'readmission') return [];
       return isFull(claim) ? [claim] : [];

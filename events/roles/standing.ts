@@ -2,7 +2,6 @@
 import type { EventId, PeerId } from '../brand.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyNewEvent } from '../envelope.ts';
-import { groupBy } from '../group-by.ts';
 import { isCidr } from '../net/cidr.ts';
 import { type Claim, isConsented, REGISTRATION_SEQ } from './claims.ts';
 import { decideClaims } from './contest.ts';
@@ -75,10 +74,10 @@ function judgeRoles(claims: readonly Claim[]): Omit<Standing, 'ends'> {
   const forks = new Map<PeerId, number>();
   for (const { peer, after } of outcome.forks)
     forks.set(peer, Math.min(after + 1, forks.get(peer) ?? ENDLESS));
-  const limitsOf = groupBy(outcome.limits, ({ peer }) => peer);
-  const vowsOf = groupBy(outcome.vows, ({ origin }) => origin);
-  const raisesOf = groupBy(outcome.raises, ({ peer }) => peer);
-  const acceptancesOf = groupBy(
+  const limitsOf = Map.groupBy(outcome.limits, ({ peer }) => peer);
+  const vowsOf = Map.groupBy(outcome.vows, ({ origin }) => origin);
+  const raisesOf = Map.groupBy(outcome.raises, ({ peer }) => peer);
+  const acceptancesOf = Map.groupBy(
     claims.filter((claim) => claim.kind === 'acceptance'),
     ({ origin }) => origin,
   );

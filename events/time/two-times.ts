@@ -5,7 +5,6 @@
  */
 import type { Hlc, PeerId, Position } from '../brand.ts';
 import type { StoredEvent } from '../envelope.ts';
-import { groupBy } from '../group-by.ts';
 import type { LogReader } from '../log/contract.ts';
 import type { Stream } from '../stream.ts';
 import { happenedAt } from './event-time.ts';
@@ -123,7 +122,7 @@ export function lateAcross(log: TimedLog, ms: number): readonly Run[] {
  */
 export function lateIn(log: TimedLog, after: number | undefined, until: number | undefined): readonly Run[] {
   // A change that is late across both ends is in the period by neither time.
-  return [...groupBy(lateAcrossEach(log, [after, until]), ({ origin }) => origin)]
+  return [...Map.groupBy(lateAcrossEach(log, [after, until]), ({ origin }) => origin)]
     .flatMap(([origin, runs]) => {
       const [a = 0, b = 0, c = 0, d = 0] = runs
         .flatMap((run) => [run.after, run.until])
@@ -142,7 +141,7 @@ export function lateAround(
   after: number | undefined,
   until: number | undefined,
 ): readonly Run[] {
-  return [...groupBy(lateAcrossEach(log, [after, until]), ({ origin }) => origin).values()].flatMap(
+  return [...Map.groupBy(lateAcrossEach(log, [after, until]), ({ origin }) => origin).values()].flatMap(
     (runs) => {
       const [one, other] = runs.toSorted((a, b) => a.after - b.after);
       return one && other && one.until >= other.after

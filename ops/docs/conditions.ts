@@ -1,5 +1,4 @@
 /** The sections of conditions.md: each row of the table of conditions, with the findings of its examples. */
-import { groupBy } from '../../events/group-by.ts';
 import { leadText, type Step } from '../../events/remedy.ts';
 import { examplesOf } from '../../fixtures/conditions.ts';
 import type { Condition } from '../../src/health/contract.ts';
@@ -23,7 +22,7 @@ function section(condition: Condition): string {
 }
 
 export const conditionSections = (): readonly string[] =>
-  [...groupBy(CONDITIONS, ({ area }) => area)].flatMap(([area, conditions]) => [
+  [...Map.groupBy(CONDITIONS, ({ area }) => area)].flatMap(([area, conditions]) => [
     `## Area: ${area}`,
     ...conditions.toSorted((a, b) => a.code.localeCompare(b.code, 'en')).map(section),
   ]);

@@ -5,8 +5,17 @@ import { cached } from './cache.ts';
 import { ROOT } from './lab.ts';
 
 export const FIRST_RELEASE = '1.4.0';
-export const LAST_RELEASE = '1.10.0';
-export const RELEASES = [FIRST_RELEASE, '1.5.0', '1.6.0', '1.7.0', '1.8.0', '1.9.0', LAST_RELEASE] as const;
+export const LAST_RELEASE = '1.11.0';
+export const RELEASES = [
+  FIRST_RELEASE,
+  '1.5.0',
+  '1.6.0',
+  '1.7.0',
+  '1.8.0',
+  '1.9.0',
+  '1.10.0',
+  LAST_RELEASE,
+] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** For tests of a feature that came with 1.6. */
@@ -28,23 +37,21 @@ const COMMITS: Readonly<Record<Release, string>> = {
   '1.8.0': '8ebf6941c1baf47f4e4935037e464578789dfcde',
   '1.9.0': 'ae33dac0d18b7cbc166aefa971afa015e000b566',
   '1.10.0': '9446dc133f552e8867d080a353608ad0ccc2e353',
+  '1.11.0': '8277f8a6fdd12108f62d6d547cb0d9bc678f3ce1',
 };
 
 /**
- * A release builds with its own lock file and scripts. It starts with this clone's binaries. Its
- * scripts compile SQLite again if the ABI differs, and the add-ons if their stamp names other sources.
+ * A release builds with its own lock file and scripts. It starts with this clone's add-ons, and its scripts compile them again if their
+ * stamp names other sources. The mode `demo` compiles SQLite in a fraction of the time.
  */
 const BUILD = `
-  commit=$1 release=$2 node=$3 sqlite=node_modules/better-sqlite3 native=src/native/build
+  commit=$1 release=$2 node=$3 native=src/native/build
   git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
   git archive "$commit" | tar -x -C "$release"
   "$node" "$release/ops/setup/prepare.mjs" check
   lend() { if [ -e "$1" ]; then cp --parents "$@" "$release"; fi; }
-  if cmp -s $sqlite/package.json "$release/$sqlite/package.json"; then
-    lend $sqlite/build/.arctic-hardened $sqlite/build/Release/better_sqlite3.node
-  fi
   lend $native/.arctic-sources $native/Release/*.node
-  "$node" "$release/ops/setup/prepare.mjs" build`;
+  "$node" "$release/ops/setup/prepare.mjs" demo`;
 
 /** The `arctic` command of a release. The first call on a host builds it, which can take a few minutes. */
 export async function releaseCommand(version: Release): Promise<readonly string[]> {

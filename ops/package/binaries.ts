@@ -49,8 +49,8 @@ export interface Binaries {
 const FLAGS = '-O2 -idirafter /include';
 const HARDENING = join(ROOT, 'src/native/hardening.gypi');
 
-/** The add-ons include the file themselves. */
-const HARDEN_SQLITE = '-- -I hardening.gypi';
+/** The binaries that come with better-sqlite3 need a newer glibc, and lack some protections. The add-ons include the file themselves. */
+const HARDEN_SQLITE = '-- -Dforce_build=1 -I hardening.gypi';
 
 export const compilerRoot = (): string => debianRoot(11, ['g++', 'g++-aarch64-linux-gnu', 'make', 'python3']);
 
@@ -133,33 +133,15 @@ function stripped(directory: string, architecture: Architecture, files = '*.node
   });
 }
 
-/**
- * For tests: the package's Node with this clone's add-ons, which use N-API and so load in every Node. Only SQLite is tied to
- * the ABI. It is compiled here at -O1, the lowest level with FORTIFY.
- */
+/** For tests: the package's Node with this clone's binaries, which use N-API and so load in every Node. */
 export function hostBinaries(): Binaries {
   const architecture = process.arch === 'arm64' ? 'arm64' : 'x64';
   const node = packagedNode(architecture);
-  // Without a package.json of their own, SQLite's build scripts would count as ES modules, like ours.
-  const script = `cd project
-    echo {} >package.json
-    export CFLAGS=-O1 CXXFLAGS="-idirafter '$2/ops/package/include'"
-    node "$2/node_modules/node-gyp/bin/node-gyp.js" rebuild --loglevel=warn --jobs=max --nodedir="$1" ${HARDEN_SQLITE}
-    cp build/Release/*.node ..`;
-  // npm's variables would name the headers of the Node that runs the tests.
-  const env = { PATH: `${node}/bin:${process.env['PATH']}`, HOME: process.env['HOME'] };
   return {
     architecture,
     runtime: [join(node, 'bin/node'), run(['g++', '-print-file-name=libatomic.so.1']).trim()],
     components: nodeComponents(node),
-    sqlite: compiled(
-      'sqlite-host',
-      join(ROOT, 'node_modules/better-sqlite3'),
-      [NODE_VERSION, script],
-      (cwd) => {
-        run(['sh', '-ec', script, 'sh', node, ROOT], { cwd, env });
-      },
-    ),
+    sqlite: join(ROOT, 'node_modules/better-sqlite3/build/Release'),
     addons: join(ROOT, 'src/native/build/Release'),
   };
 }

@@ -14,8 +14,8 @@ export interface Tree {
   readonly date: string;
 }
 
-/** Packages outside the bundle: better-sqlite3 and its loader. */
-const UNBUNDLED = ['better-sqlite3', 'bindings', 'file-uri-to-path'].map((name) => `node_modules/${name}`);
+/** Packages outside the bundle. */
+const UNBUNDLED = ['node_modules/better-sqlite3'];
 
 export function put(path: string, content: string | Buffer, mode = 0o644): void {
   mkdirSync(dirname(path), { recursive: true });

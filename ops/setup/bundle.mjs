@@ -47,7 +47,7 @@ async function buildScript(entry, name, plugins = []) {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    target: 'node20.18',
+    target: 'node26',
     // A script has neither import() nor import.meta.
     supported: { 'dynamic-import': false },
     logOverride: { 'empty-import-meta': 'error' },

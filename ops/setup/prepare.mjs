@@ -12,7 +12,6 @@ import {
   openSync,
   readdirSync,
   readFileSync,
-  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -39,10 +38,7 @@ const DIST = join(ROOT, 'dist');
 const BUNDLER = join(ROOT, 'ops', 'setup', 'bundle.mjs');
 const BUNDLE = join(DIST, 'cli', 'program.cjs');
 const { engines } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-const OLDEST_NODE = engines.node
-  .replace(/^\^| .*/g, '')
-  .split('.')
-  .map(Number);
+const OLDEST_NODE = Number(engines.node.replace('>=', ''));
 // Together they stay below a minute.
 const NETWORK_TIMEOUT_MS = 20_000;
 const OFFLINE_TIMEOUT_MS = 35_000;
@@ -258,12 +254,8 @@ function sqliteLoads() {
   return spawnSync(process.execPath, ['-e', script], { cwd: ROOT, stdio: 'ignore' }).status === 0;
 }
 
-/** True for a binary that npm compiled or downloaded: it needs plain-object-wrap.h and lacks it, or is not hardened. */
-function sqliteIsForeign() {
-  const build = join(sqliteDirectory(), 'build');
-  const binary = readFileSync(join(build, 'Release', 'better_sqlite3.node'));
-  return binary.includes('RemoveEnvironmentCleanupHook') || !existsSync(join(build, '.arctic-hardened'));
-}
+/** False for the binary that comes with better-sqlite3, which lacks some protections of hardening.gypi. */
+const sqliteIsHardened = () => existsSync(join(sqliteDirectory(), 'build', '.arctic-hardened'));
 
 /** Marks a quick build of SQLite. node-gyp deletes it with the next build. */
 const quickMark = () => join(sqliteDirectory(), 'build', '.arctic-quick');
@@ -321,20 +313,18 @@ const LATER_STEPS = [
     doing: 'compiling SQLite',
     modes: [...WHOLE_BUILD, 'binaries'],
     needed: (mode) =>
-      !sqliteLoads() || sqliteIsForeign() || (!QUICK_SQLITE.includes(mode) && existsSync(quickMark())),
+      !sqliteLoads() || !sqliteIsHardened() || (!QUICK_SQLITE.includes(mode) && existsSync(quickMark())),
     async act(mode) {
       const directory = sqliteDirectory();
       if (directory === undefined) throw new Error('npm could not install better-sqlite3');
-      // Relative to make's directory, so that spaces in the path of the clone need no quoting.
-      const header = relative(
-        join(realpathSync(directory), 'build'),
-        join(ROOT, 'ops', 'setup', 'plain-object-wrap.h'),
-      );
       const quick = QUICK_SQLITE.includes(mode);
       const level = quick ? '-O1' : '';
       const { CFLAGS = '', CXXFLAGS = '' } = process.env;
-      const variables = { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS} -include ${header}` };
-      await nodeGyp(['rebuild'], directory, { variables, gyp: ['-I', join(NATIVE, 'hardening.gypi')] });
+      const variables = { CFLAGS: `${level} ${CFLAGS}`, CXXFLAGS: `${level} ${CXXFLAGS}` };
+      await nodeGyp(['rebuild'], directory, {
+        variables,
+        gyp: ['-Dforce_build=1', '-I', join(NATIVE, 'hardening.gypi')],
+      });
       writeFileSync(join(directory, 'build', '.arctic-hardened'), '');
       if (quick) writeFileSync(quickMark(), '');
       if (!sqliteLoads())
@@ -370,11 +360,9 @@ const LATER_STEPS = [
 ];
 
 function checkNode() {
-  const version = process.versions.node.split('.').map(Number);
-  const at = OLDEST_NODE.findIndex((wanted, index) => version[index] !== wanted);
-  if (at !== -1 && version[at] < OLDEST_NODE[at]) {
+  if (Number.parseInt(process.versions.node, 10) < OLDEST_NODE) {
     throw new Error(
-      `Arctic needs Node.js ${OLDEST_NODE.join('.')} or newer, but ${process.execPath} is ${process.version}: install a newer one from nodejs.org.`,
+      `Arctic needs Node.js ${OLDEST_NODE} or newer, but ${process.execPath} is ${process.version}: install a newer one from nodejs.org.`,
     );
   }
 }

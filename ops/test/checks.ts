@@ -81,7 +81,11 @@ const style: Check = {
 interface Cruise {
   readonly modules: readonly {
     readonly source: string;
-    readonly dependencies: readonly { readonly resolved: string; readonly dynamic: boolean }[];
+    readonly dependencies: readonly {
+      readonly resolved: string;
+      readonly dynamic: boolean;
+      readonly dependencyTypes: readonly string[];
+    }[];
   }[];
   readonly summary: {
     readonly violations: readonly {
@@ -113,22 +117,18 @@ function sourcesOf(root: string, directories: readonly string[]): string[] {
 // The CLI also runs where these do not load (an operator's Mac).
 const NOT_FOR_CLI = /^src\/(native|kernel|engines|agent)\/|node_modules\/better-sqlite3\/|^better-sqlite3$/;
 
-/** True when `from` statically imports only types of `to`. With swc as its parser the cruiser cannot tell. */
-function importsTypesOnly(root: string, from: string, to: string): boolean {
-  const text = readFileSync(join(root, from), 'utf8');
-  const count = (pattern: RegExp): number =>
-    [...text.matchAll(pattern)].filter(([, path = '']) => join(dirname(from), path) === to).length;
-  const types = count(/^(?:import|export) type [^;']*'([^']+)'/gm);
-  return types > 0 && types === count(/(?<!import\(\s*)'(\.[^'\n]+)'/g);
-}
+const TYPES_ONLY = ['type-only', 'type-import'];
 
 /** Chains of static imports by which loading the CLI would load native code. */
-function cliReachesNative(root: string, cruise: Cruise): string[] {
+function cliReachesNative(cruise: Cruise): string[] {
   const staticImports = new Map(
     cruise.modules.map(({ source, dependencies }) => [
       source,
       dependencies
-        .filter(({ dynamic, resolved }) => !dynamic && !importsTypesOnly(root, source, resolved))
+        .filter(
+          ({ dynamic, dependencyTypes }) =>
+            !dynamic && !dependencyTypes.some((one) => TYPES_ONLY.includes(one)),
+        )
         .map(({ resolved }) => resolved),
     ]),
   );
@@ -166,7 +166,7 @@ const dependencies: Check = {
   async run(root) {
     const present = SOURCES.filter((directory) => existsSync(join(root, directory)));
     const argv = ['--config', '.dependency-cruiser.cjs', '--output-type', 'json', ...present];
-    const { stdout, stderr } = await runTool(root, 'dependency-cruiser/bin/dependency-cruise.mjs', argv);
+    const { stdout, stderr } = await runTool(root, 'dependency-cruiser/bin/dependency-cruiser.mjs', argv);
     let cruise: Cruise;
     try {
       cruise = JSON.parse(stdout) as Cruise;
@@ -190,18 +190,15 @@ const dependencies: Check = {
     const comments = new Map(
       cruise.summary.ruleSetUsed?.forbidden?.map(({ name, comment }) => [name, comment]),
     );
-    const violations = cruise.summary.violations.filter(
-      ({ rule, from, to }) => rule.name !== 'contracts-give-types-only' || !importsTypesOnly(root, from, to),
-    );
     const problems = [
       ...missed.map((path) => `not read: ${path}`),
       ...silent.map(({ source }) => `no import was read of: ${source}`),
       ...(sources.length === 0 ? ['there are no sources'] : []),
-      ...violations.map(({ rule, from, to, cycle }) => {
+      ...cruise.summary.violations.map(({ rule, from, to, cycle }) => {
         const path = cycle === undefined ? to : cycle.map(({ name }) => name).join(' -> ');
         return `${rule.name}: ${from} -> ${path} (${comments.get(rule.name) ?? rule.severity})`;
       }),
-      ...cliReachesNative(root, cruise),
+      ...cliReachesNative(cruise),
       ...strayLoaders(root),
       ...wrongIncludes(root),
     ];

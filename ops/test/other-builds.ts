@@ -1,4 +1,4 @@
-/** `other-builds.ts NAME...` builds the releases and the package's architectures with these names, and SQLite for the package's Node. */
+/** `other-builds.ts NAME...` builds the releases and the package's architectures with these names, and fetches the package's Node. */
 import { RELEASES, releaseCommand } from '../lab/release.ts';
 import { hostBinaries, releaseBinaries } from '../package/binaries.ts';
 

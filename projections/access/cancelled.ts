@@ -52,7 +52,7 @@ export function cancelledRules(views: Pick<Views, 'accessRules' | 'sites'>): rea
   if (last?.sites === sites) return last.found;
   const found: Cancelled[] = [];
   const work = search(rules, views.sites(), found);
-  for (let steps = 0; steps < MAX_STEPS && !work.next().done; ) steps += 1;
+  for (let steps = 0; steps < MAX_STEPS && !work.next().done;) steps += 1;
   known.set(rules, { sites, found });
   return found;
 }

@@ -1,6 +1,5 @@
 /** The client networks of the cluster, as one entry sees them. Pure. */
 import type { PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { widerNetworks } from '../../events/net/cidr.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type { PeerView } from '../views.ts';
@@ -47,7 +46,7 @@ const indexes = new WeakMap<Declared, ReadonlyMap<string, readonly { readonly ci
 export function declaredWithin(declared: Declared, destination: string): readonly string[] {
   const index =
     indexes.get(declared) ??
-    groupBy(
+    Map.groupBy(
       declared.own.flatMap((cidr) => widerNetworks(cidr).map((prefix) => ({ prefix, cidr }))),
       ({ prefix }): string => prefix,
     );

@@ -1,6 +1,5 @@
 /** Finds the traffic that must reach an exit through Arctic, and the parts of it that a service with `direct` may bypass. Pure. */
 import type { Cidr, PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { choiceOf, choiceText, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
@@ -58,7 +57,7 @@ export function bypassesOf(
   local: PeerId,
   { clients, servers, remote }: Required<Pick<GuardedNetworks, 'clients' | 'servers' | 'remote'>>,
 ): readonly Bypass[] {
-  const byEntry = groupBy([...entries, ...refusing, ...guarded], ({ source_peer_id }) => source_peer_id);
+  const byEntry = Map.groupBy([...entries, ...refusing, ...guarded], ({ source_peer_id }) => source_peer_id);
   const isClient = networkIndex(clients).overlaps;
 
   function ofService(service: ServiceView): readonly Bypass[] {

@@ -1,6 +1,5 @@
 /** Finds the networks at both ends of the services with `reject` that name a host as an exit, whether they run or not. Pure. */
 import type { Cidr, PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isNarrowed } from '../../events/net/route-choice.ts';
 import type { ServiceView, Views } from '../views.ts';
@@ -13,7 +12,7 @@ import { namedExits, type Relevant, relevantServices } from './relevant.ts';
 /** The client networks that each service may show at the exit, as far as its routes take traffic from those. */
 function clientsOf(views: Views, services: readonly ServiceView[], exit: PeerId) {
   // A hub's servers still answer the clients of a site that has left.
-  const feeders = groupBy(
+  const feeders = Map.groupBy(
     views.services
       .list()
       .flatMap((one) => (one.keep_source ? namedExits(one).map((hub) => ({ hub, one })) : [])),

@@ -1,6 +1,5 @@
 /** The routes of services, as the guard reads them. Pure. */
 import type { Cidr, PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { choiceOf, choiceText, isWithin } from '../../events/net/route-choice.ts';
 import { networksReached } from '../sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
@@ -46,13 +45,15 @@ export const sortedBy = <One>(all: readonly One[], keyOf: (one: One) => string):
 /** The destinations of these services' routes. */
 export function serversOf(views: Views, services: readonly ServiceView[]): readonly GuardedServers[] {
   const siteOf = (entry: PeerId) => views.peers.get(entry)?.site_id;
-  const equalRoutes = groupBy(
+  const equalRoutes = Map.groupBy(
     services.flatMap((one) => routesOf(views, one).map((route) => ({ route, entry: one.source_peer_id }))),
     ({ route }) =>
       `${route.dest_site_id ?? route.dest_cidr ?? route.source_cidr?.includes(':')} ${choiceText(route)}`,
   );
   const servers = [...equalRoutes.values()]
-    .flatMap((all) => [...groupBy(all, ({ entry }) => siteOf(entry)).values()].slice(0, MAX_SITES_PER_ROUTE))
+    .flatMap((all) =>
+      [...Map.groupBy(all, ({ entry }) => siteOf(entry)).values()].slice(0, MAX_SITES_PER_ROUTE),
+    )
     .flatMap(([first]) => first ?? [])
     .flatMap(({ route, entry }) =>
       destinationsOf(views, route, entry).map((cidr) => ({ cidr, ...choiceOf(route) })),

@@ -42,15 +42,7 @@ export interface Evidence {
  * - `leased`, `public`: it has a DHCP lease or only public addresses, beside a better LAN. It is probably a spare line.
  */
 export type Role =
-  | 'lan'
-  | 'shared'
-  | 'uplink'
-  | 'unclear'
-  | 'guests'
-  | 'vpn'
-  | 'transit'
-  | 'leased'
-  | 'public';
+  'lan' | 'shared' | 'uplink' | 'unclear' | 'guests' | 'vpn' | 'transit' | 'leased' | 'public';
 
 export interface HostInterface {
   readonly name: string;

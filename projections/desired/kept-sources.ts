@@ -1,6 +1,5 @@
 /** Finds the addresses that the entries of services with `keep_source` may show behind an exit. Pure. */
 import type { Cidr, PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { sha256 } from '../digest.ts';
 import type { Views } from '../views.ts';
@@ -32,7 +31,7 @@ export function feedersIn(views: Sites): (exit: PeerId) => readonly PeerId[] {
     .list()
     .filter((service) => service.keep_source && isCarried(views, service))
     .flatMap((service) => exitsOf(views, service).map((exit) => ({ exit, entry: service.source_peer_id })));
-  const byExit = groupBy(pairs, ({ exit }) => exit);
+  const byExit = Map.groupBy(pairs, ({ exit }) => exit);
   return (exit) => [...new Set(byExit.get(exit)?.map(({ entry }) => entry))];
 }
 
@@ -43,7 +42,7 @@ export function claimsBehind(views: Sites, entry: PeerId, exit?: PeerId, feeders
     if (views.peers.get(site)?.role === undefined)
       for (const feeder of feedersOf(site))
         if (siteOf(views, feeder) !== siteOf(views, exit)) sites.add(feeder);
-  const gateways = groupBy(sites, (peer) => siteOf(views, peer));
+  const gateways = Map.groupBy(sites, (peer) => siteOf(views, peer));
   return [...gateways.values()].flatMap(([first]) => (first ? claimsOf(views, first) : []));
 }
 

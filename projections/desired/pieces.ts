@@ -44,7 +44,7 @@ export function* portBlocks<Route extends Pick<TableRoute, 'ports'>>(routes: rea
     winners.fill(route, places.get(range[0]), places.get(range[1] + 1));
   for (const [at, route] of winners.entries()) {
     const end = edges[at + 1] ?? 0;
-    for (let port = edges[at] ?? 0; route !== undefined && port < end; ) {
+    for (let port = edges[at] ?? 0; route !== undefined && port < end;) {
       const fits = (size: number): boolean => port % size === 0 && port + size <= end;
       const bits = PORT_BITS.find((one) => fits(2 ** (16 - one))) ?? 16;
       yield { route, port, bits };

@@ -1,5 +1,4 @@
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
@@ -109,8 +108,8 @@ export class RouteIndex {
     const tables = new Map<ServiceId | PeerId, Editor['table']>();
     const sites = this.#siteRoutes;
     if (this.#sharing.size > 0) sites.follow(this.#views.sites());
-    const byService = groupBy(this.#sharing.values(), ({ service_id }) => service_id);
-    const bySource = groupBy(
+    const byService = Map.groupBy(this.#sharing.values(), ({ service_id }) => service_id);
+    const bySource = Map.groupBy(
       this.#sharing.values(),
       ({ service_id }) => this.#services.get(service_id)?.source,
     );

@@ -1,5 +1,4 @@
 /** Finds the clients or servers of a host from its answer to `GET /v1/networks`, which every release gives. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import { type InterfaceFacts, type Role, rolesOf } from './interface-roles.ts';
 import type { LocalNetwork } from './local-networks.ts';
@@ -17,7 +16,7 @@ export interface Segment {
 }
 
 export function segmentsOf(networks: readonly Attached[], otherSite: string): readonly Segment[] {
-  const interfaces = [...groupBy(networks, (one) => one.interface)].map(
+  const interfaces = [...Map.groupBy(networks, (one) => one.interface)].map(
     ([name, own]): InterfaceFacts => ({
       name,
       addresses: own

@@ -1,7 +1,6 @@
 /** Shows the networks that a gateway blocks as the routes of a service without an exit. Pure. */
 import type { Hlc, RouteKey } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { widerNetworks } from '../../events/net/cidr.ts';
 import { isNarrowed } from '../../events/net/route-choice.ts';
 import { BLOCKED_NAME } from '../../events/sites.ts';
@@ -19,7 +18,7 @@ export function withBlocked(
   peers: () => readonly Peer[],
 ): Routing {
   if (!sites?.blocked.length) return routing;
-  const byEntry = groupBy(routing, ({ entry }) => entry.id);
+  const byEntry = Map.groupBy(routing, ({ entry }) => entry.id);
   const around = new Map(sites.blocked.map(({ cidr }) => [cidr, [cidr, ...widerNetworks(cidr)]]));
   const blocking = peers().flatMap((peer): Routing => {
     const { id, name, agent_version } = peer;

@@ -41,7 +41,7 @@ export function trafficOf(route: AnyChoice, family: Family): Ranges {
 function common(a: Ranges, b: Ranges): Ranges {
   if (a === ALL_TRAFFIC || b === ALL_TRAFFIC) return a === ALL_TRAFFIC ? b : a;
   const both: Range[] = [];
-  for (let [i, j] = [0, 0]; i < a.length && j < b.length; ) {
+  for (let [i, j] = [0, 0]; i < a.length && j < b.length;) {
     const [x, y] = [a[i] as Range, b[j] as Range];
     if (x[0] <= y[1] && y[0] <= x[1]) both.push([Math.max(x[0], y[0]), Math.min(x[1], y[1])]);
     if (x[1] < y[1]) i += 1;

@@ -16,7 +16,6 @@ import {
   type FateChange,
   type Named,
 } from '../../events/effect.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RuleBox } from '../access/boxes.ts';
@@ -122,8 +121,8 @@ class Search {
     limits: typeof LIMITS,
     observe?: Observer,
   ) {
-    const byEntry = (state: Routing) => groupBy(state, ({ entry }) => entry.id);
-    const byExit = (state: Routing) => groupBy(state, ({ exits }) => exits[0]?.id);
+    const byEntry = (state: Routing) => Map.groupBy(state, ({ entry }) => entry.id);
+    const byExit = (state: Routing) => Map.groupBy(state, ({ exits }) => exits[0]?.id);
     this.#feeders = [byExit(before), byExit(after)];
     this.#services = [byEntry(before), byEntry(after)];
     this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));
@@ -258,7 +257,7 @@ export function* effectOf(
   limits = LIMITS,
   observe?: Observer,
 ): Work<Effect> {
-  const [was, is] = [before, after].map((state) => groupBy(state, ({ entry }) => entry.id));
+  const [was, is] = [before, after].map((state) => Map.groupBy(state, ({ entry }) => entry.id));
   const ruled = new Map<string, readonly RuleBox[]>();
   for (const [entry, [service]] of is ?? []) {
     ruled.set(entry, changedBoxes(was?.get(entry)?.[0]?.access, service?.access));

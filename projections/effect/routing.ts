@@ -1,7 +1,6 @@
 import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Hop, Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { operatorsRoutes } from '../access/policy.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
@@ -50,7 +49,7 @@ export function routingOf(state: RoutingState): Routing {
   const links = held
     .filter((one) => isCarried(state, one))
     .flatMap((one) => exitsOf(state, one).map((to) => ({ from: one.source_peer_id, to })));
-  const [leaving, arriving] = [groupBy(links, ({ from }) => from), groupBy(links, ({ to }) => to)];
+  const [leaving, arriving] = [Map.groupBy(links, ({ from }) => from), Map.groupBy(links, ({ to }) => to)];
   const refusing = new Set(held.filter((one) => !isCarried(state, one)).map((one) => one.source_peer_id));
   const hubs = new Set(
     [...arriving.keys()].filter(

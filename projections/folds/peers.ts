@@ -1,7 +1,6 @@
 import type { ClusterId, EventId, PeerId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import { ADDED_PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
 import { mayBeKeyOf } from '../../events/proof/peer-id.ts';
@@ -223,7 +222,7 @@ export class Peers implements Collection<PeerId, PeerView> {
   }
 
   load(from: readonly unknown[], stamps: StampReader): void {
-    for (let at = 0; at < from.length; ) {
+    for (let at = 0; at < from.length;) {
       const entry = this.#entry(from[at++] as PeerId);
       entry.version = from[at++] as number;
       entry.keys.load(from[at++] as unknown[], stamps);
@@ -273,7 +272,7 @@ export class Peers implements Collection<PeerId, PeerView> {
       .filter(({ entry }) => standing(entry).length === 0)
       .sort((a, b) => compareStamps(a.joined, b.joined));
     const setAside = new Set(members.slice(maxNodes).map(({ entry }) => entry));
-    const gateways = groupBy(
+    const gateways = Map.groupBy(
       known.map(({ entry }) => entry),
       ({ registers }) => registers.values.site_id,
     );
@@ -304,7 +303,7 @@ export class Peers implements Collection<PeerId, PeerView> {
 function standing(entry: Entry): readonly Departure[] {
   if (entry.departures.size === 0) return [];
   const undone = new Set(entry.readmitted);
-  for (let before = -1; before !== undone.size; ) {
+  for (let before = -1; before !== undone.size;) {
     before = undone.size;
     for (const [id, { completes }] of entry.departures)
       if (completes.length > 0 && completes.every((one) => undone.has(one))) undone.add(id);

@@ -282,7 +282,7 @@ export class Routes implements RouteCollection {
 
   load([services, used, from]: Slice): void {
     const stamps = new StampReader(used);
-    for (let at = 0; at < from.length; ) {
+    for (let at = 0; at < from.length;) {
       const entry = this.#entry(from[at++] as RouteKey);
       entry.version = from[at++] as number;
       entry.service = services[from[at++] as number];

@@ -118,7 +118,7 @@ export class Services implements Collection<ServiceId, ServiceView> {
   }
 
   load(from: readonly unknown[], stamps: StampReader): void {
-    for (let at = 0; at < from.length; ) {
+    for (let at = 0; at < from.length;) {
       const entry = this.#entry(from[at++] as ServiceId);
       entry.version = from[at++] as number;
       entry.created = stamps.at(from[at++] as number);

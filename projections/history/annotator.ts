@@ -3,7 +3,6 @@
 import type { Annotator } from '../../events/audit/contract.ts';
 import type { Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { isVoid, WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { labelOf } from '../../events/text/narration.ts';
@@ -34,7 +33,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
         return `the ${reason === WRITE_OUTCOMES.overwritten ? 'change' : 'deletion'} of ${utcText(winner.time)} by ${by}`;
       };
       const told = (outcomes: readonly ToldOutcome[], verb: string): string[] =>
-        [...groupBy(outcomes, winnerText)].map(
+        [...Map.groupBy(outcomes, winnerText)].map(
           ([winner, fields]) => `${fields.map(({ field }) => labelOf(field)).join(', ')} ${verb} ${winner}`,
         );
       return [...told(lost, 'lost a conflict to'), ...told(overridden, 'overridden by')];

@@ -1,6 +1,5 @@
 /** Finds the event that caused a difference in a derived row. No event writes such a row, so an unclear cause stays unnamed. */
 import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
 import { namesSites } from '../../events/sites.ts';
@@ -83,7 +82,7 @@ export function createCauses(authors: Authors, earlier: Views, later: Views) {
     if (pair !== undefined && !matches.has(service))
       matches.set(
         service,
-        groupBy(
+        Map.groupBy(
           states.flatMap((views) => matchesOf(views, service as ServiceId)),
           pairOf,
         ),

@@ -4,7 +4,6 @@
  */
 import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { bitsOf, isCidr } from '../../events/net/cidr.ts';
@@ -122,7 +121,7 @@ function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuesti
     yield;
   }
   const all = network === undefined ? found : yield* new BoxIndex(found).overlapping(boxTo(network));
-  const [index, byKey] = [new BoxIndex(all), groupBy(all, ({ key }) => key)];
+  const [index, byKey] = [new BoxIndex(all), Map.groupBy(all, ({ key }) => key)];
   return {
     /** The routes whose traffic an event may change. */
     touchedBy: (event: AnyEvent): readonly RouteKey[] =>
@@ -201,7 +200,7 @@ export function* exposuresOf(
 
   const fold = new Fold(log.claims());
   function routingWith(keys: ReadonlySet<RouteKey>): Routing {
-    const routes = groupBy(
+    const routes = Map.groupBy(
       [...keys].flatMap((key) => fold.routes.get(key) ?? []),
       ({ service_id }) => service_id,
     );
@@ -237,7 +236,7 @@ export function* exposuresOf(
     change: Exposure['change'],
     from: string,
   ): void {
-    for (const [blocked, own] of groupBy(flows, ({ region }) => isBlocked(region))) {
+    for (const [blocked, own] of Map.groupBy(flows, ({ region }) => isBlocked(region))) {
       const regions = own.map(({ region }) => region);
       const lapse = periodOf(service_id, on_failure, regions, `after ${REASONS[change.cause.type]}`, blocked);
       const exposure = { period: { ...lapse, from, until: null }, change, open: own.length, until: null };
@@ -250,7 +249,7 @@ export function* exposuresOf(
   /** A release, or another version of the agent, ends a period and begins the next. */
   function followBlocks(time: string): void {
     const all = [...parts].flatMap(([key, some]) => some.map((part) => ({ key, ...part })));
-    for (const [exposure, own] of groupBy(all, (part) => part.exposure)) {
+    for (const [exposure, own] of Map.groupBy(all, (part) => part.exposure)) {
       const flows = own.flatMap(({ key, regions }) => regions.map((region) => ({ key, region })));
       if (flows.every(({ region }) => isBlocked(region) === (exposure.period.traffic === 'refused')))
         continue;
@@ -290,7 +289,7 @@ export function* exposuresOf(
       const region = network === undefined ? one.region : yield* inside(one.region, boxTo(network));
       if (region !== undefined) lost.push({ ...one, region });
     }
-    for (const [id, own] of groupBy(lost, ({ rules }) => rules[0]?.service.service.id ?? '')) {
+    for (const [id, own] of Map.groupBy(lost, ({ rules }) => rules[0]?.service.service.id ?? '')) {
       const cause = change.findLast(
         (event) => isCause(event) && (isOfSites(event) ? wanted.has(id) : serviceOf(event) === id),
       );
@@ -361,7 +360,7 @@ export function* exposuresOf(
     some.flatMap(({ period, until }) => (until !== null && until <= period.from ? [] : { ...period, until }));
   if (question.omits === 'typos')
     return withoutTypos(
-      [...groupBy(exposures, ({ change }) => change)].map(([one, own]) => ({
+      [...Map.groupBy(exposures, ({ change }) => change)].map(([one, own]) => ({
         ...one,
         periods: periodsOf(own),
       })),

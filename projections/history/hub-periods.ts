@@ -1,6 +1,5 @@
 /** One host's part of the question what happened to traffic at hubs: as an entry its exits, as a hub the periods of its own services. */
 import type { Position } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { forEachOf, inSlices, mapping, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import type { Moment } from '../../events/time/moment.ts';
@@ -153,7 +152,7 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
     [from, until].map((time) => ({ service_id, position: within(time) })),
   );
   const onwardAt = new Map(
-    [...groupBy(edges, ({ position }) => position)].map(([at, own]) => [
+    [...Map.groupBy(edges, ({ position }) => position)].map(([at, own]) => [
       at,
       own.map((one) => one.service_id),
     ]),
@@ -164,10 +163,10 @@ export async function hubPeriods({ log, history, views, nameOf }: HubSource, que
   const onward = new Map(
     [...new Set(during.values())].map((all) => [
       all,
-      groupBy(all.filter(isHere), (one): string => one.onward_service_id),
+      Map.groupBy(all.filter(isHere), (one): string => one.onward_service_id),
     ]),
   );
-  const deletedInto = groupBy(
+  const deletedInto = Map.groupBy(
     ofDeleted.filter(({ transit }) => isHere(transit)),
     ({ transit }): string => transit.onward_service_id,
   );

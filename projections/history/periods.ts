@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Cidr, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { OUTAGE_EVENTS } from '../../events/problems.ts';
 import { sorting, type Work } from '../../events/slices.ts';
@@ -439,7 +438,7 @@ export function* verdictsAt(
     ...(yield* countedPeriods(log, question)).periods,
     ...(yield* localPeriods(log, question)),
   ];
-  const counted = groupBy(partial, ({ service_id }) => service_id);
+  const counted = Map.groupBy(partial, ({ service_id }) => service_id);
   const verdicts = new Map<string, Verdict>();
   for (const id of services) {
     const facts = carriage?.factsOf(id);

@@ -1,6 +1,5 @@
 /** The names, memberships and ends of services that a log has seen, each dated by when its change was made. */
 import type { AnyEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { sorting, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
@@ -78,7 +77,7 @@ export function* rosterIn(
     ...(names.length > 1 && { names: names.map((one) => ({ ...one, until: one.until ?? end })) }),
   });
   const { all, layout } = views.sites();
-  const gateways = groupBy(views.peers.list(), ({ site_id }) => site_id);
+  const gateways = Map.groupBy(views.peers.list(), ({ site_id }) => site_id);
   const links = new Set<string>(linkServices(views).map(({ service }) => service.id));
   const sites = all.map(({ id, name }) => ({
     ...{ id, name, is_hub: id === layout?.hub_id },

@@ -3,7 +3,6 @@
  * the entry's own record shows the service as carried, and no record of one of its ends says otherwise. A range only
  * clips the periods. Pure.
  */
-import { groupBy } from '../../events/group-by.ts';
 import { causeText, fateText } from '../../events/time/period.ts';
 import type { Roster } from '../verdict/roster.ts';
 import type { AuditedPeriod } from './audited-period.ts';
@@ -100,7 +99,7 @@ function partition(
     .sort((a, b) => a.from - b.from);
   const parts: { readonly claim: Claim | undefined; readonly from: number; until: number }[] = [];
   let open: Claim[] = [];
-  for (let [now, next] = [within.from, 0]; now < within.until; ) {
+  for (let [now, next] = [within.from, 0]; now < within.until;) {
     for (let one = waiting[next]; one !== undefined && one.from <= now; one = waiting[++next]) open.push(one);
     open = open.filter(({ until }) => until > now);
     const claim = choose(open);
@@ -121,7 +120,7 @@ function partition(
 /** A service counts while it exists and its entry is a member. One term for each entry that it has had, in the order of time. */
 function termsOf(roster: Roster, range: Stretch, claims: readonly Claim[]) {
   const members = new Map(roster.members.map((one) => [one.id, stretchOf(one)]));
-  const byService = groupBy(claims, ({ service_id }) => service_id);
+  const byService = Map.groupBy(claims, ({ service_id }) => service_id);
   return roster.services.flatMap(({ id: service_id, plans, ...life }) => {
     const entries = plans.filter(({ entry }, at) => entry !== plans[at - 1]?.entry);
     const exits = new Set(plans.flatMap((plan) => plan.exits));
@@ -195,6 +194,6 @@ export function plaintextClaims(roster: Roster, range: Stretch, claims: readonly
  * @param claims those of `plaintextClaims`
  */
 export const plaintextTimes = (range: Stretch, claims: readonly Claim[]): readonly Claim[] =>
-  [...groupBy(claims, ({ service_id }) => service_id).values()].flatMap((own) =>
+  [...Map.groupBy(claims, ({ service_id }) => service_id).values()].flatMap((own) =>
     partition(range, own, (open) => best(open.toReversed(), byEvidence)),
   );

@@ -2,7 +2,6 @@
 import type { About } from '../../events/about.ts';
 import type { Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { sorting, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
@@ -49,7 +48,7 @@ export function* silencesIn(
     );
 
   const found: Silence[] = [];
-  for (const own of groupBy(
+  for (const own of Map.groupBy(
     yield* sorting(events, (a, b) => a.position - b.position),
     ({ entity }) => entity,
   ).values())

@@ -1,5 +1,4 @@
 /** The times in which an entry sent traffic to an exit that it did not hear. `on_failure` applies only seconds later, or not at all. */
-import { groupBy } from '../../events/group-by.ts';
 import type { Work } from '../../events/slices.ts';
 import type { Moment } from '../../events/time/moment.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
@@ -16,7 +15,9 @@ export function* silentUses(
   uses: readonly ExitUse[],
 ): Work<readonly Claim[]> {
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
-  const byExit = new Map([...groupBy(uses, ({ tcp }) => tcp)].map(([exit, own]) => [exit, spanIndex(own)]));
+  const byExit = new Map(
+    [...Map.groupBy(uses, ({ tcp }) => tcp)].map(([exit, own]) => [exit, spanIndex(own)]),
+  );
   const silences = yield* silencesIn(log, () => undefined, first, last);
   return silences.flatMap(({ about, since, began_by, until }) => {
     // An idle exit is heard only now and then, so its last packet does not date the failure.

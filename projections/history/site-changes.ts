@@ -3,7 +3,6 @@ import type { PeerId, ServiceId } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
 import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { Work } from '../../events/slices.ts';
@@ -168,7 +167,7 @@ export function* siteChangesIn(
   }
 
   const keyOf = ({ origin, correlation_id }: StoredEvent | AnyEvent): string => `${origin} ${correlation_id}`;
-  const wanted = groupBy(requests, keyOf);
+  const wanted = Map.groupBy(requests, keyOf);
   /** A client may give several requests one ID, so the nearest one counts. */
   function requestOf(event: AnyEvent): StoredEvent | undefined {
     const distance = ({ hlc }: StoredEvent): number => Math.abs(timeOf(hlc) - timeOf(event.hlc));

@@ -1,6 +1,5 @@
 /** Joins the stored facts of sites with their gateways. Pure. */
 import type { Cidr } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { changedIn } from '../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { BlockedNetwork, PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
@@ -25,7 +24,7 @@ export function sitesView(
   blocked: readonly BlockedNetwork[],
   past?: Pick<SitesView, 'nameOf' | 'hasHad'>,
 ): SitesView {
-  const bySite = groupBy(records.length === 0 ? [] : peers, ({ site_id }) => site_id);
+  const bySite = Map.groupBy(records.length === 0 ? [] : peers, ({ site_id }) => site_id);
   const all = records.map(({ id, name, shared_address, ...added }) => {
     const gateways = bySite.get(id) ?? [];
     return {

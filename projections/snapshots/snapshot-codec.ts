@@ -92,7 +92,7 @@ export function loadRegisters<F extends object>(
 
 export function* linesOf(state: Uint8Array): Generator<string, undefined> {
   const text = Buffer.from(state.buffer, state.byteOffset, state.byteLength);
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const end = text.indexOf(0x0a, at) + 1 || text.length;
     yield text.toString('utf8', at, end);
     at = end;

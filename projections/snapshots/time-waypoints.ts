@@ -86,7 +86,7 @@ export function createTimeWaypoints(
     const missing = missingIn(past, runs);
     const events = inOrderOfMaking(log, missing);
     let spacing = spacingAfter(waypoint);
-    for (let left = countOf(missing); left >= spacing; ) {
+    for (let left = countOf(missing); left >= spacing;) {
       await inSlices(advance(log, past, take(events, spacing)));
       left -= spacing;
       // The events past a fork do not count.

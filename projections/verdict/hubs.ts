@@ -1,5 +1,4 @@
 /** Joins the answers of an entry and its hubs: a fault at a hub counts while the entry sent the traffic there. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import { type Cause, isPartial, type Period } from '../../events/time/period.ts';
 import type { Verdict } from '../../events/verdict.ts';
 import { spanIndex } from './span-index.ts';
@@ -101,9 +100,9 @@ export const atSilentHubs = (
 /** Gives the faults of these hubs that concern an entry with the given uses. */
 export function faultsAtHubs<One extends Period>(hubs: readonly Pick<HubsReply<One>, 'periods'>[]) {
   const all = hubs.flatMap(({ periods }) => periods).map((one, order) => ({ ...one, order }));
-  const byService = groupBy(all, ({ period }) => period.service_id);
+  const byService = Map.groupBy(all, ({ period }) => period.service_id);
   return (uses: readonly ExitUse[]): readonly One[] =>
-    [...groupBy(uses, ({ service_id }) => service_id)]
+    [...Map.groupBy(uses, ({ service_id }) => service_id)]
       .flatMap(([service, own]) => {
         const index = spanIndex(own);
         return (byService.get(service) ?? []).map(({ exit_id, period, order }) => ({

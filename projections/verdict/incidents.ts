@@ -1,5 +1,4 @@
 /** Groups the conditions and the periods of one host by their first cause, as the table of problems says. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import { type Problem, problemOf } from '../../events/problems.ts';
 import { HEADLINES } from '../../events/text/deviation-text.ts';
 import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../events/time/period.ts';
@@ -145,13 +144,13 @@ function itemsOf({ conditions, periods }: Account, roster: RosterIndex): readonl
 
 export function groupsOf(account: Account, roster: RosterIndex): readonly Group[] {
   const items = itemsOf(account, roster);
-  const ranks = [...groupBy(items, ({ problem }) => problem.explains?.rank ?? 0)]
+  const ranks = [...Map.groupBy(items, ({ problem }) => problem.explains?.rank ?? 0)]
     .sort(([a], [b]) => a - b)
     .map(([, all]) => ({ effects: all[0]?.problem.explains?.effects ?? [], all }))
     .filter(({ effects }) => effects.length > 0)
     .map(({ effects, all }) => ({ effects, candidates: spanIndex(all) }));
   const keyOf = ({ period }: Item) => period && !period.counted && causeText(period);
-  const alike = new Map([...groupBy(items, keyOf)].map(([key, all]) => [key, spanIndex(key ? all : [])]));
+  const alike = new Map([...Map.groupBy(items, keyOf)].map(([key, all]) => [key, spanIndex(key ? all : [])]));
 
   function explains(cause: Item, item: Item): boolean {
     const { reach } = cause.problem.explains ?? {};
@@ -192,7 +191,7 @@ export function groupsOf(account: Account, roster: RosterIndex): readonly Group[
     for (let cause = causes.get(root); cause !== undefined; cause = causes.get(root)) root = cause;
     return root;
   }
-  return [...groupBy(items, rootOf)].map(([root, parts]) => ({ root, parts }));
+  return [...Map.groupBy(items, rootOf)].map(([root, parts]) => ({ root, parts }));
 }
 
 export function incidentOf({ root, parts }: Group): Incident {

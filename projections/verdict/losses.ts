@@ -1,6 +1,5 @@
 /** Finds the member at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
 
-import { groupBy } from '../../events/group-by.ts';
 import { FURTHER_SUBJECTS, isAgentEnd, problemOf } from '../../events/problems.ts';
 import type { Report } from './incidents.ts';
 import type { RosterIndex } from './roster.ts';
@@ -74,7 +73,7 @@ export function witnessesOf({ accounts }: Evidence, roster: RosterIndex, reports
   /** The member has an account of the time at which this span begins. */
   const answered = (member: string, { from }: Span): boolean =>
     lostStretches.get(member)?.every((lost) => distance(lost, { from, until: from }) > 0) ?? false;
-  const unreachable = groupBy(
+  const unreachable = Map.groupBy(
     accounts.flatMap((one) => one.unreachable ?? []),
     ({ id }) => id,
   );
@@ -129,7 +128,7 @@ export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Los
     loss.beganBy &&
     (distance(one, loss) > 0 || startOf(one) > Date.parse(loss.beganBy) + DETECTION_SPREAD_MS);
   const near = lossIndex.near(onset, MAX_ONSET_MS);
-  const silences = groupBy(
+  const silences = Map.groupBy(
     near.filter(({ beganBy }) => beganBy && loss.beganBy),
     ({ host, peers }) => `${host} ${peers[0]}`,
   );

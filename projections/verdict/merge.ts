@@ -2,7 +2,6 @@
  * Merges the accounts of the members into the incidents of the cluster. Each host's items are grouped by their first cause
  * (incidents.ts), and those reports by the member at fault. The table of problems says which incident explains which report. Pure.
  */
-import { groupBy } from '../../events/group-by.ts';
 import { FAULTS, type Fault, type Link, problemOf } from '../../events/problems.ts';
 import { CAUSES, type Cause, isPartial } from '../../events/time/period.ts';
 import { faultsAtHubs } from './hubs.ts';
@@ -63,7 +62,7 @@ function servicesOf(draft: Draft, roster: RosterIndex): readonly AffectedService
   ]
     .filter(({ one }) => !isIdle(one.id, draft, roster))
     .sort((a, b) => a.rank - b.rank || compareTexts(sortKey(a.one.name), sortKey(b.one.name)));
-  return [...groupBy(all, ({ one }) => one.id).values()].flatMap(([gravest]) => gravest?.one ?? []);
+  return [...Map.groupBy(all, ({ one }) => one.id).values()].flatMap(([gravest]) => gravest?.one ?? []);
 }
 
 /** Joins the reports with one key that overlap in time. */
@@ -72,7 +71,7 @@ function mergeBy(
   keyOf: (one: Report) => string,
   headOf: (run: Run) => Head,
 ): Draft[] {
-  return [...groupBy(reports, keyOf).values()].flatMap((alike) => {
+  return [...Map.groupBy(reports, keyOf).values()].flatMap((alike) => {
     const runs: [Report, ...Report[]][] = [];
     for (const report of alike) {
       const run = runs.at(-1);
@@ -377,7 +376,7 @@ export const incidentsByPeriods = (evidence: Evidence): readonly Incident[] =>
       const causes = reports.filter(({ root }) => !root.problem.isAftermath).sort(byStart);
       const causeOf = (one: Report) =>
         causes.includes(one) ? one : (causes.findLast((cause) => byStart(cause, one) <= 0) ?? causes[0]);
-      return [...groupBy(reports, (one) => causeOf(one)?.root.cause).values()];
+      return [...Map.groupBy(reports, (one) => causeOf(one)?.root.cause).values()];
     })
     .flatMap((run) => {
       const parts = run.flatMap((one) => one.parts).sort(byStart);

@@ -1,5 +1,4 @@
 /** A site with two gateways is down only if it has lost both, or the one that holds its shared address. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import type { Draft, Item } from './incidents.ts';
 import type { Outage } from './outages.ts';
 import type { RosterIndex } from './roster.ts';
@@ -14,7 +13,7 @@ export function earlierOfPairs(outages: readonly Outage[], roster: RosterIndex):
       .sort()
       .join();
   const earlier = new Map<Outage, Outage>();
-  for (const alike of groupBy(ofPairs.sort(byStart), sitesOf).values())
+  for (const alike of Map.groupBy(ofPairs.sort(byStart), sitesOf).values())
     for (const [at, outage] of alike.entries()) {
       const isOfPartner = (one: Outage) => one.members.some((id) => !outage.members.includes(id));
       const found = alike.slice(0, at).findLast(isOfPartner);

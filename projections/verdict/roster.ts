@@ -1,5 +1,4 @@
 /** The members and the services of the cluster over time. Hosts record names, and the roster turns them into IDs and back. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import type { Lapse } from '../../events/time/period.ts';
 import { distance, endOf, type Span, startOf } from './spans.ts';
 
@@ -111,7 +110,7 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
   const things = new Map([...members, ...services].map((one) => [one.id, one]));
   const plans = new Map(services.map((one) => [one.id, one.plans]));
   const holdersIn = (all: readonly Thing[]) =>
-    groupBy(
+    Map.groupBy(
       all.flatMap((one) =>
         (one.names ?? [one]).map(({ name, from, until }) => ({ id: one.id, name, from, until })),
       ),

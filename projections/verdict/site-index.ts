@@ -1,5 +1,4 @@
 /** Indexes the answers of a host and of the entries by site, for site-states.ts. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import type { Fault, Verdict } from '../../events/verdict.ts';
 import { type SiteList, siteServiceIds } from './roster.ts';
 import type { ClusterIncident } from './story.ts';
@@ -92,12 +91,12 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
       faults: verdict.faults,
     };
   });
-  const [from, to] = [groupBy(links, ({ from_id }) => from_id), groupBy(links, ({ to_id }) => to_id)];
+  const [from, to] = [Map.groupBy(links, ({ from_id }) => from_id), Map.groupBy(links, ({ to_id }) => to_id)];
   const own = siteOf.get(peers.find(({ is_local }) => is_local)?.id ?? '');
   const ownLink = from.get(own?.id ?? '')?.find(({ to_id }) => to_id === layout?.hub_id);
   const leadsTo = new Map(between.map(({ name, target_peer_id }) => [name, siteOf.get(target_peer_id)?.id]));
-  const atHub = groupBy(ownLink?.faults ?? [], ({ hub }) => leadsTo.get(hub?.service ?? ''));
-  const incidentsAt = groupBy(incidents, ({ site_ids: [member = ''] }) => siteOf.get(member)?.id);
+  const atHub = Map.groupBy(ownLink?.faults ?? [], ({ hub }) => leadsTo.get(hub?.service ?? ''));
+  const incidentsAt = Map.groupBy(incidents, ({ site_ids: [member = ''] }) => siteOf.get(member)?.id);
 
   /**
    * The outage of a site that no known link reaches. Links fail within seconds, and gossip gives a peer up only after half a minute.

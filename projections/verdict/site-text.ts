@@ -1,5 +1,4 @@
 /** The states of the sites in words, for the terminal and the console. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import { worst } from './incidents.ts';
 import { SITE_STATES, type SiteState } from './site-states.ts';
 import type { ClusterIncident, Story } from './story.ts';
@@ -26,7 +25,7 @@ export const illFirst = (sites: readonly SiteState[]): readonly SiteState[] =>
 
 /** `147 down, 40 connected`. */
 export const countsText = (sites: readonly SiteState[]): string =>
-  [...groupBy(sites, ({ state }) => state)]
+  [...Map.groupBy(sites, ({ state }) => state)]
     .map(([state, all]) => `${all.length} ${state.replace('_', ' ')}`)
     .join(', ');
 

@@ -1,5 +1,4 @@
 /** The sentences of an incident of the cluster. */
-import { groupBy } from '../../events/group-by.ts';
 import { problemOf } from '../../events/problems.ts';
 import { lengthText } from '../../events/time/period.ts';
 import { worstFirst } from './incidents.ts';
@@ -60,7 +59,7 @@ export const fateLines = (
   maxNames: number,
   words = FATES,
 ): readonly string[] =>
-  [...groupBy(services, (one) => fateOf(one, words))].map(
+  [...Map.groupBy(services, (one) => fateOf(one, words))].map(
     ([fate, all]) =>
       `${fate}: ${listText(
         all.map(({ name }) => name),

@@ -1,7 +1,6 @@
 /** Finds the services of hubs that carry the traffic of a service on. Pure. */
 
 import type { PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { type Bits, bitsOf } from '../../events/net/cidr.ts';
 import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
@@ -133,7 +132,7 @@ export function* transitsOf(
   views: Views,
   { services, traffic, local }: TransitQuestion,
 ): Work<readonly Transit[]> {
-  const byEntry = groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
+  const byEntry = Map.groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
   const coverage = coverageOf(local.networks);
   const declared = declaredAt(views.peers.list(), local.id);
   const tables = new Map<string, Table>();

@@ -7,7 +7,6 @@ import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { FURTHER_SUBJECTS } from '../../events/problems.ts';
 import { isDrift } from '../../events/text/deviation-text.ts';
 import { isoTime } from '../../events/time/hlc.ts';
@@ -146,7 +145,7 @@ export function createConditionRecord(host: string, clock: Pick<Clock, 'now' | '
 
   function worthRecording(findings: readonly Finding[]): readonly Finding[] {
     const problems = findings.filter(({ severity, deviation }) => severity !== 'info' || deviation);
-    return [...groupBy(problems, ({ code }) => code).values()].flatMap((alike) => {
+    return [...Map.groupBy(problems, ({ code }) => code).values()].flatMap((alike) => {
       const [first] = alike;
       if (first === undefined || first.deviation || alike.length <= MOST_SUBJECTS) return alike;
       const isKnown = (one: Finding): number => Number(episodes.has(keyOf(one)));

@@ -1,6 +1,5 @@
 /** Wires the counts of traffic: payload from the engines, and bytes on the line from the kernel. */
 
-import { groupBy } from '../../events/group-by.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
 import { uplinksOf } from '../../events/net/uplinks.ts';
@@ -115,7 +114,7 @@ export async function startCounts(
     ofUplinks: () => totals,
     async take() {
       const reports = pathReports();
-      paths = groupBy(reports, ({ peerId }) => peerId);
+      paths = Map.groupBy(reports, ({ peerId }) => peerId);
       const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage() });
       if (payload.services.length > 0) activity.noteTraffic();
       const waits =

@@ -1,6 +1,5 @@
 /** The part of the sites' answers that follows from the log alone, and so is also known for a past moment. */
 import type { Static } from 'typebox';
-import { groupBy } from '../../events/group-by.ts';
 import { changedIn } from '../../events/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import { branchOf, linkServices, missingLinks } from '../../projections/sites/links.ts';
@@ -23,7 +22,7 @@ export function shownLayout(views: Views): Static<typeof SiteLayout> | null {
 
 export function configuredSites(views: Views): (site: SiteView) => Static<typeof ConfiguredSite> {
   const { layout } = views.sites();
-  const links = groupBy(linkServices(views), branchOf);
+  const links = Map.groupBy(linkServices(views), branchOf);
   const unlinked = new Set(missingLinks(views).flatMap((link) => (link.is_direct ? [] : branchOf(link))));
   return ({ id, name, networks, shared_address, gateways, ...added }) => ({
     id,

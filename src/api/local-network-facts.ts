@@ -1,5 +1,4 @@
 /** The networks of this host and its site that lie in the routes of each service, for the conditions. */
-import { groupBy } from '../../events/group-by.ts';
 import type { TableRoute } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
@@ -17,8 +16,8 @@ const rowOf = (route: TableRoute, { cidr, interface: device }: LocalNetwork) => 
 });
 
 export function localNetworkFacts({ coveringRoutes, takenNetworks }: ApiContext): (service: string) => Kinds {
-  const covering = groupBy(coveringRoutes(), ({ route }): string => route.service_id);
-  const taken = groupBy(takenNetworks?.() ?? [], ({ route }): string => route.service_id);
+  const covering = Map.groupBy(coveringRoutes(), ({ route }): string => route.service_id);
+  const taken = Map.groupBy(takenNetworks?.() ?? [], ({ route }): string => route.service_id);
   return (service) => {
     const own = covering.get(service)?.sort((a, b) => a.route.number - b.route.number) ?? [];
     return {

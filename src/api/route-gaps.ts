@@ -1,7 +1,6 @@
 /** Finds networks that the address routes of two-way services have left out. Pure. */
 import type { PeerId } from '../../events/brand.ts';
 import type { Deviation } from '../../events/deviation.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { type Bits, bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
 import { destinationOf } from '../../events/net/route-choice.ts';
 import { namesSites } from '../../events/sites.ts';
@@ -67,7 +66,7 @@ function reverseGaps(views: Views, routesAt: RoutesAt, entry: PeerId, exit: Peer
     towards(routesAt(entry), exit).find(
       ({ service, source }) => service.id < reverse.service.id && overlap(source, client),
     )?.service;
-  return [...groupBy(unrouted, senderOf)].flatMap(([service, networks]) =>
+  return [...Map.groupBy(unrouted, senderOf)].flatMap(([service, networks]) =>
     service
       ? {
           serviceId: service.id,
@@ -118,7 +117,7 @@ function hubGaps(views: Views, routesAt: RoutesAt, entry: PeerId, hub: Host, par
 }
 
 export function routeGapsAt(views: Views, host: Host): RouteGaps {
-  const services = groupBy(
+  const services = Map.groupBy(
     views.services.list().filter((one) => isCarried(views, one)),
     (one) => one.source_peer_id,
   );

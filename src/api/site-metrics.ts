@@ -1,7 +1,6 @@
 /** The metrics by site. Only a full member keeps contact with every site, so only it reports their states. */
 import { Gauge } from 'prom-client';
 import type { PeerId } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { linkServices } from '../../projections/sites/links.ts';
 import { traceFindings } from '../../projections/verdict/lost-sites.ts';
@@ -125,7 +124,7 @@ export function registerSiteMetrics(context: ApiContext): void {
     ['code', 'severity'],
     () =>
       [
-        ...groupBy(findingsOfLostSites(context), ({ code, severity }) => `${code} ${severity}`).values(),
+        ...Map.groupBy(findingsOfLostSites(context), ({ code, severity }) => `${code} ${severity}`).values(),
       ].flatMap(([first, ...rest]): Sample[] =>
         first ? [[{ code: first.code, severity: first.severity }, rest.length + 1]] : [],
       ),

@@ -1,5 +1,4 @@
 /** Gathers the running agent's facts about its services, and gives the present verdict on each. */
-import { groupBy } from '../../events/group-by.ts';
 import { isoTime } from '../../events/time/hlc.ts';
 import { countedFault, localLapse } from '../../events/time/period.ts';
 import type { Verdict } from '../../events/verdict.ts';
@@ -49,7 +48,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
   const isClone = context.isClone();
   const isBare = !hasRules(context);
   const deviations = deviationsByService(context);
-  const taken = groupBy(context.takenNetworks?.() ?? [], ({ route }) => route.service_id);
+  const taken = Map.groupBy(context.takenNetworks?.() ?? [], ({ route }) => route.service_id);
 
   return (service) => {
     const { id, on_failure, source_peer_id } = service;

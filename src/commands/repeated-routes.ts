@@ -1,7 +1,6 @@
 /** A rewind leaves a route only the traffic that it carries in both histories. Pure. */
 import type { RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { bitsOf } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isWithin, overlaps } from '../../events/net/route-choice.ts';
@@ -72,7 +71,7 @@ function narrowing(views: Views, kept: RouteView, dropped: RouteView | undefined
 
 /** A narrower route that replaced a wider one is added again. Otherwise its traffic would leave unencrypted. */
 function repeatedIn(views: Views, service_id: ServiceId, cuts: readonly AnyEvent[]): readonly AnyNewEvent[] {
-  const routes = [...groupBy(cuts, ({ entity }) => entity as RouteKey)].map(([key, events]) => {
+  const routes = [...Map.groupBy(cuts, ({ entity }) => entity as RouteKey)].map(([key, events]) => {
     const kept = views.routes.get(key);
     const dropped = afterAll(kept ?? { key }, events);
     return { key, events, kept, dropped, cut: kept ? narrowing(views, kept, dropped) : [] };
@@ -105,7 +104,7 @@ export function repeatedRoutes(views: Views, cuts: readonly AnyEvent[]): readonl
       (type === 'site.deleted' && views.sites().get(entity)),
   );
   const deleted = new Set(deletions.map(({ entity }) => entity));
-  const byService = groupBy(
+  const byService = Map.groupBy(
     events.filter(({ type }) => type.startsWith('route.')),
     serviceOf,
   );

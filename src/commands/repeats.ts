@@ -3,7 +3,6 @@
 import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { newEventId } from '../../events/ids.ts';
 import { bitsOf, isCidr } from '../../events/net/cidr.ts';
 import type { Views } from '../../projections/views.ts';
@@ -156,7 +155,7 @@ export function decideRepeats(
   restrictions: readonly AnyEvent[],
   context: DecisionContext,
 ): readonly AnyNewEvent[] {
-  const byEntity = groupBy(restrictions, ({ entity }) => entity);
+  const byEntity = Map.groupBy(restrictions, ({ entity }) => entity);
   const latest = new Map(restrictions.map((event) => [`${event.type} ${event.entity}`, event]));
   const events = [...latest.values()].flatMap((event) =>
     repeat(views, event, byEntity.get(event.entity) ?? [], context),

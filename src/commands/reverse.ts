@@ -3,7 +3,6 @@
 import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
 import { choiceText, destinationOf, isNarrowed, isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { addedValues } from '../../events/service-settings.ts';
@@ -121,7 +120,7 @@ export function* decideReverseService(
  * dropped. These routes take them, and every other route wins over them. The exit's client networks still limit the sources.
  */
 function fromAnySource(routes: readonly Mirrored[]): readonly Mirrored[] {
-  const alike = groupBy(routes, ({ dest_cidr, protocol }) => `${dest_cidr} ${protocol}`);
+  const alike = Map.groupBy(routes, ({ dest_cidr, protocol }) => `${dest_cidr} ${protocol}`);
   return [...alike.values()].flatMap(([first, ...more]) =>
     first && [first, ...more].every(({ source_cidr }) => source_cidr)
       ? { ...first, source_cidr: null, priority: CATCH_ALL_PRIORITY }

@@ -4,7 +4,6 @@ import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { newRouteKey } from '../../events/ids.ts';
 import { familyOf, widerNetworks } from '../../events/net/cidr.ts';
 import {
@@ -71,7 +70,7 @@ export function* decideAddRoutes(
   });
   const settings = ADDED_ROUTE_SETTINGS.flatMap((row) => {
     const usual = usualSetting(views, service, row);
-    const wanted = groupBy(events.keys(), (i) =>
+    const wanted = Map.groupBy(events.keys(), (i) =>
       routes[i]?.[row.field] === undefined
         ? usual({ ...routes[i], ...(rules[i] as Rule) })
         : routes[i][row.field],

@@ -1,7 +1,6 @@
 /** The picture: a card for each site, a line for each direction between two sites, and a label for each pair. */
 
 import { useMemo } from 'preact/hooks';
-import { groupBy } from '../../events/group-by.ts';
 import { reachText } from '../../events/text/role-text.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
 import { Canvas, styleOf } from './canvas.tsx';
@@ -30,7 +29,7 @@ function linesOf({ network, observations }: Scene, ring: Ring, keyOf: (service: 
   const cards = new Map<string, Box | undefined>(
     network.sites.map(({ id, place }) => [id, ring.cards[place]]),
   );
-  return [...groupBy(network.services, keyOf)].flatMap(([key, services]) => {
+  return [...Map.groupBy(network.services, keyOf)].flatMap(([key, services]) => {
     const ends = services.slice(0, 1).flatMap(endsOf);
     const [from, to] = ends.map((id) => cards.get(id));
     if (from === undefined || to === undefined || from === to) return [];

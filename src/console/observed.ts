@@ -1,6 +1,5 @@
 /** The states of the members and services at the moment of the timeline, and the incidents behind them. */
 import { useMemo } from 'preact/hooks';
-import { groupBy } from '../../events/group-by.ts';
 import type { SiteState } from '../../projections/verdict/site-states.ts';
 import type { Story } from '../../projections/verdict/story.ts';
 import { fateOf } from '../../projections/verdict/story-text.ts';
@@ -44,7 +43,7 @@ function useObservations(network: Network, reports: Reports, story: Story, isLoa
       bits_per_second: null,
     });
   }
-  const farOf = groupBy(far, ({ row }) => row.id);
+  const farOf = Map.groupBy(far, ({ row }) => row.id);
   for (const { id } of network.sites) {
     const rows = farOf.get(id) ?? [];
     const own = id === pulse.peerId ? shownOf.get(id) : rows.find(({ host }) => host === id)?.row;

@@ -4,7 +4,6 @@
  */
 
 import type { Cidr } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
@@ -61,7 +60,7 @@ export function innerNetworks(
   const known = before.filter(({ behind }) => behind !== 'assumed');
   const specific = hops.filter(isSpecific);
   const connected = specific.filter(({ kind }) => kind === 'connected');
-  const hopsTo = groupBy(specific, ({ cidr }) => cidr);
+  const hopsTo = Map.groupBy(specific, ({ cidr }) => cidr);
   const [peers, served] = [networkIndex(declared.peers), networkIndex(declared.networks)];
   const named = networkIndex(declared.networks.filter((cidr) => !isDefault(cidr)));
   // A private WAN may have only a summary route.
@@ -101,7 +100,7 @@ export function innerNetworks(
     ((isUplink(old.interface) || !named.overlaps(old.cidr)) &&
       connected.some((one) => one.interface === old.interface && familyOf(one.cidr) === familyOf(old.cidr)));
 
-  const byInterface = groupBy(
+  const byInterface = Map.groupBy(
     hops.filter(({ cidr }) => !isDefault(cidr)),
     (one) => one.interface,
   );
@@ -122,7 +121,7 @@ export function innerNetworks(
     ...remembered.filter(({ behind }) => behind),
   ].map((one) => ({ ...one, behind: 'router' as const }));
   const firstOf = <One extends { readonly cidr: Cidr }>(all: readonly One[]) =>
-    [...groupBy(all, ({ cidr }) => cidr).values()].flatMap(([first]) => first ?? []);
+    [...Map.groupBy(all, ({ cidr }) => cidr).values()].flatMap(([first]) => first ?? []);
   const places = firstOf<Pick<KnownNetwork, 'cidr' | 'interface' | 'behind'>>([
     ...connected.filter(isGuarded),
     ...remembered.filter((one) => !one.behind && isGuarded(one)),

@@ -10,13 +10,7 @@ import {
 
 /** Why bytes did not reach a peer or no answer came back. */
 export type TransportFault =
-  | 'refused'
-  | 'timeout'
-  | 'reset'
-  | 'not_found'
-  | 'no_route'
-  | 'too_large'
-  | 'not_arctic';
+  'refused' | 'timeout' | 'reset' | 'not_found' | 'no_route' | 'too_large' | 'not_arctic';
 
 /** A handshake that did not come about. `text` is what people see, word for word the troubleshooting page's where it has one. */
 export interface HandshakeFailure {

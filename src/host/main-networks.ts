@@ -1,5 +1,4 @@
 /** Guesses the site's LAN among the networks of a host, for a host that has declared none. Pure. */
-import { groupBy } from '../../events/group-by.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
 
@@ -14,7 +13,7 @@ export function withMainNetworks(networks: readonly LocalNetwork[]): readonly Lo
   const usable = networks.filter((one) => !isInternalInterface(one.interface));
   const inner = usable.filter(({ is_uplink }) => !is_uplink);
   const lans = inner.length > 0 ? inner : usable.filter((one) => isIpv6(one) || one.next_hops);
-  const kinds = groupBy(lans, (one) => (isIpv6(one) ? `ipv6 ${isPrivate(one.cidr)}` : 'ipv4'));
+  const kinds = Map.groupBy(lans, (one) => (isIpv6(one) ? `ipv6 ${isPrivate(one.cidr)}` : 'ipv4'));
   const main = [...kinds.values()].flatMap((alike) => {
     const first = alike[0];
     const oldest =

@@ -2,7 +2,6 @@
 import { isIP } from 'node:net';
 import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { splitAddress } from '../../events/net/address.ts';
 import type { PeerView } from '../../projections/views.ts';
 import type { Route, Rtnetlink } from '../kernel/contract.ts';
@@ -81,7 +80,7 @@ export function createNextHops({ rt, clock, resolve, provedAt, onStale }: NextHo
         if (route?.oif !== undefined)
           toPeers.set(peer.id, { oif: route.oif, gateway: route.gateway ?? address });
       }
-      for (const [family, own] of groupBy(mainDefaults(snapshot), (route) => route.family))
+      for (const [family, own] of Map.groupBy(mainDefaults(snapshot), (route) => route.family))
         defaults.set(
           family,
           own.flatMap((route) => route.nextHops ?? route),

@@ -1,7 +1,6 @@
 /** The host's links, addresses, routes and routing rules at one moment, and the named facts that follow from them. */
 
 import type { Cidr } from '../../events/brand.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { familyOf, prefixLength } from '../../events/net/cidr.ts';
 import type { Hop } from '../../projections/desired/contract.ts';
 import type { DefaultRoute, InterfaceFacts } from '../../projections/desired/interface-roles.ts';
@@ -76,9 +75,9 @@ export function interfacesOf(
   { links, addresses }: Pick<HostSnapshot, 'links' | 'addresses'>,
   hops: readonly Hop[],
 ): readonly InterfaceFacts[] {
-  const addressesOf = groupBy(addresses, ({ linkIndex }) => linkIndex);
-  const portsOf = groupBy(links, ({ masterIndex }) => masterIndex);
-  const defaultsOf = groupBy(
+  const addressesOf = Map.groupBy(addresses, ({ linkIndex }) => linkIndex);
+  const portsOf = Map.groupBy(links, ({ masterIndex }) => masterIndex);
+  const defaultsOf = Map.groupBy(
     hops.filter(({ cidr }) => isDefault(cidr)),
     (hop) => hop.interface,
   );

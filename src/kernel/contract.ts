@@ -35,11 +35,7 @@ export interface NftChain {
 
 /** `nft` data type names of set keys and map values; several key parts make a concatenation. A flow is a value: two addresses and a port. */
 export type NftDataType =
-  | `${IpFamily}_${'addr' | 'flow'}`
-  | 'mark'
-  | 'ifname'
-  | 'inet_service'
-  | 'inet_proto';
+  `${IpFamily}_${'addr' | 'flow'}` | 'mark' | 'ifname' | 'inet_service' | 'inet_proto';
 
 /** What reading may meet besides: a verdict map, or another type by its number. Writing refuses these. */
 export type NftSeenType = NftDataType | 'verdict' | `type ${number}`;

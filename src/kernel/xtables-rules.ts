@@ -86,7 +86,7 @@ export function translateLegacyTable(
   const targetOf = (entry: Buffer): Buffer => entry.subarray(readHost16(entry, layout.target));
   const codeOf = (entry: Buffer): number => readHostInt32(targetOf(entry), EXTENSION_HEAD);
   const chains = new Map<number, { readonly name: string; readonly own: Buffer[] }>();
-  for (let at = 0, own: Buffer[] = []; at < entries.length; ) {
+  for (let at = 0, own: Buffer[] = []; at < entries.length;) {
     const entry = entries.subarray(at, at + readHost16(entries, at + layout.target + 2));
     const hook = HOOKS[starts.indexOf(at)];
     // An entry with the target ERROR names the chain that follows it, or ends the table.

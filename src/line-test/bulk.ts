@@ -40,7 +40,7 @@ export async function countBulk(
     sample();
   });
   try {
-    for (sample(); bytes <= most; ) {
+    for (sample(); bytes <= most;) {
       bytes += await channel.skip();
       if (bytes === most || bytes - sampled >= most / LEAST_SAMPLES) sample();
     }

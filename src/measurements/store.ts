@@ -1,7 +1,6 @@
 /** Collects readings into minutes, and saves them. While the file cannot take them, the minutes wait in memory. Nothing here throws. */
 import { rmSync } from 'node:fs';
 import type { Clock } from '../../events/clock.ts';
-import { groupBy } from '../../events/group-by.ts';
 import type { Work } from '../../events/slices.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import { addMinute, beginHour, expire, hasMinutes, rest, salvage } from './archive.ts';
@@ -133,7 +132,7 @@ export function createStore(
       return false;
     // A transaction writes each of its pages once.
     const unit = finished.some(([, minute]) => hasPayload(minute)) ? MINUTE_MS : IDLE_BATCH_MS;
-    for (const [first, batch] of groupBy(finished, ([start]) => floorTo(unit, start))) {
+    for (const [first, batch] of Map.groupBy(finished, ([start]) => floorTo(unit, start))) {
       await beginHour(into, floorTo(HOUR_MS, first));
       // In one tick, so that a scan sees each minute exactly once.
       into.transaction(() => {

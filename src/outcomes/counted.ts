@@ -1,7 +1,6 @@
 /** The outcomes that the kernel's rules count: all but `failed`. */
 import type { Clock } from '../../events/clock.ts';
 import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../../events/deviation.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { isHexIn } from '../../events/net/cidr.ts';
 import { type Recurring, recurring } from '../../events/recurring.ts';
 import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
@@ -200,7 +199,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     if (last.state.some((part, index) => part !== before?.state[index])) changedAt = clock.monotonic();
     for (const [key, { of, grewAt }] of streaks)
       if (clock.monotonic() - grewAt >= QUIET_MS && !runs.has(of)) streaks.delete(key);
-    for (const [key, group] of groupBy(grown, keyOf)) {
+    for (const [key, group] of Map.groupBy(grown, keyOf)) {
       const all = await faultsIn(group, desired);
       const [largest] = all;
       if (largest === undefined) continue;

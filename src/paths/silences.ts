@@ -37,7 +37,6 @@ export function nextHearing(
   { peerId: entity, heardAgoMs, tunnel, tcpFails }: Contact,
   now: number,
 ): { readonly hearing: Hearing | undefined; readonly event?: AnyNewEvent } {
-  // Keep this test first. Node 20's optimizer compiles the other order into a segmentation fault (silence-watch.test.ts).
   if (before === undefined && heardAgoMs === null) return { hearing: undefined };
   const heardAt = now - (heardAgoMs ?? Number.POSITIVE_INFINITY);
   const ages = (hearing: Hearing) => ({

@@ -1,7 +1,6 @@
 /** Derives the state of each path and uplink from the engines' judges, and finds the switches. Pure, and without timers. */
 
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { endsOfPath, type Uplink } from '../../events/net/uplinks.ts';
 import { pathFault } from '../../events/reasons/path.ts';
 import type { Reason } from '../../events/reasons/reason.ts';
@@ -86,7 +85,7 @@ function figuresOf(reports: readonly Report[]) {
 
 /** Paths are known by the names of their ends, because a new declaration renumbers them. */
 function looksOf(before: readonly Tracked[], { own, theirs, reports: all }: Sight) {
-  const byNumber = [...groupBy(all, ({ number }) => number)].sort(([a], [b]) => a - b);
+  const byNumber = [...Map.groupBy(all, ({ number }) => number)].sort(([a], [b]) => a - b);
   return byNumber.flatMap(([number, given]) => {
     const ends = endsOfPath(number);
     const near = own.find((one) => one.number === ends.own);
@@ -257,7 +256,7 @@ export function switchesBetween(before: readonly Tracked[], after: readonly Trac
   ) as [Tracked[], Tracked[]];
   const hasReturned = metered.length === 0 && carrying.some(({ standby }) => !standby);
   return [
-    ...[...groupBy(turned(works, isDead), ({ reason }) => reason ?? '')].flatMap(([reason, paths]) =>
+    ...[...Map.groupBy(turned(works, isDead), ({ reason }) => reason ?? '')].flatMap(([reason, paths]) =>
       event('path_failed', paths, reason),
     ),
     ...event('path_restored', turned(isDead, works), 'the peer responds again'),

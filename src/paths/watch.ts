@@ -3,7 +3,6 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { supports } from '../../events/features.ts';
-import { groupBy } from '../../events/group-by.ts';
 import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { recurring } from '../../events/recurring.ts';
 import type { Views } from '../../projections/views.ts';
@@ -91,7 +90,7 @@ export function createPathWatch({
     lookedAt = time.monotonic;
     const before = known;
     known = new Map();
-    const events = [...groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, seen]) => {
+    const events = [...Map.groupBy(reports(), ({ peerId }) => peerId)].flatMap(([peerId, seen]) => {
       const peer = peerId as PeerId;
       if (isBeside(peer)) return [];
       const last = before.get(peerId) ?? [];

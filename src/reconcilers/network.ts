@@ -1,4 +1,3 @@
-import { groupBy } from '../../events/group-by.ts';
 import { inSlices, isPause, mapping, type Work } from '../../events/slices.ts';
 import type { DesiredInterface } from '../../projections/desired/contract.ts';
 import type { Address, ClaimsState, Kernel, Link, NftTable, Route } from '../kernel/contract.ts';
@@ -198,8 +197,8 @@ function* planNetwork(
   const problems: Problem[] = [...own];
   const byName = new Map(observed.links.map((link) => [link.name, link]));
   const wanted = new Map<string, DesiredInterface>();
-  const addressesOf = groupBy(observed.addresses, ({ linkIndex }) => linkIndex);
-  const routesOf = groupBy(observed.ownRoutes, ({ oif }) => oif);
+  const addressesOf = Map.groupBy(observed.addresses, ({ linkIndex }) => linkIndex);
+  const routesOf = Map.groupBy(observed.ownRoutes, ({ oif }) => oif);
   const parents = {
     ...observed,
     links: foreign,

@@ -1,4 +1,3 @@
-import { groupBy } from '../../events/group-by.ts';
 import type { IpFamily, PolicyRule, RuleRequest } from '../kernel/contract.ts';
 import type { Difference } from './contract.ts';
 import { isOwnRule, isReleased } from './ownership.ts';
@@ -62,7 +61,7 @@ const isSameElsewhere = (a: RuleRequest, b: RuleRequest): boolean =>
 /** The rules to add and to delete. Rules of other programs are never deleted. */
 export function planRules(wanted: readonly RuleRequest[], observed: readonly PolicyRule[]) {
   const left = new Set(observed);
-  const byMark = groupBy(observed, ({ fwmark }) => fwmark);
+  const byMark = Map.groupBy(observed, ({ fwmark }) => fwmark);
   const addRules = wanted.filter((rule) => {
     const found = byMark.get(rule.fwmark)?.find((one) => left.has(one) && isSameRule(one, rule));
     return found === undefined || !left.delete(found);

@@ -54,7 +54,7 @@ function stream(shape: Plan['shape']): Stream {
 
 /** Compares what comes with what was sent. */
 function arrive(of: Stream, chunk: Buffer): void {
-  for (let at = 0; at < chunk.length; ) {
+  for (let at = 0; at < chunk.length;) {
     const from = (of.base + of.arrived) % RING.length;
     const length = Math.min(chunk.length - at, RING.length - from);
     if (RING.compare(chunk, at, at + length, from, from + length) !== 0) of.right = false;
@@ -74,7 +74,7 @@ async function drained(socket: Socket): Promise<void> {
 
 /** Writes the stream up to `until`; returns early when the socket is gone. */
 async function send(socket: Socket, of: Stream, shape: Plan['shape'], upTo = of.bytes): Promise<void> {
-  for (let at = 0; at < upTo && socket.writable; ) {
+  for (let at = 0; at < upTo && socket.writable;) {
     const from = (of.base + at) % RING.length;
     const piece = shape === 'single bytes' ? 1 : 1 + randomInt(PIECE);
     const length = Math.min(piece, upTo - at, RING.length - from);

@@ -2,7 +2,6 @@
 import { type AccessEnd, type AccessTerms, termsKey } from '../../../events/access.ts';
 import type { SiteId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { ruleNumbersText, ruleText } from '../../../events/text/access-text.ts';
 import { livingEnds } from '../../../projections/access/ends.ts';
@@ -93,7 +92,7 @@ export function planAccess(
   const keyOf = (rule: AccessTerms) => termsKey({ ...rule, from: living(rule.from), to: living(rule.to) });
   const wanted = new Map((request ? wantedRules(sites, request) : []).map((rule) => [termsKey(rule), rule]));
   const unlisted = present.filter((rule) => !wanted.has(keyOf(rule)) && !request?.removable(rule));
-  const held = groupBy(present, keyOf);
+  const held = Map.groupBy(present, keyOf);
   const after = [
     ...withoutSites(unlisted, sitePlan).filter((rule) => rule.id !== null || !wanted.has(termsKey(rule))),
     ...[...wanted].flatMap(([key, { reason, ...terms }]): readonly PlannedRule[] => {

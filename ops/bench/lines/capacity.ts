@@ -33,7 +33,7 @@ export function drawVehicle(
   const between = (least: number, most: number): number => least * (most / least) ** chance();
   function draw(mbit: number): number[] {
     const times: number[] = [];
-    for (let from = 0; from < DRAWN_MS; ) {
+    for (let from = 0; from < DRAWN_MS;) {
       const until = from + between(200, 3_000);
       const gap = CHANCE_BITS / 1_000 / (mbit * between(0.25, 3));
       for (let at = from + gap; at < until; at += gap * 2 * chance()) times.push(Math.floor(at));

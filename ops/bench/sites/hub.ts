@@ -97,7 +97,7 @@ export async function openHub(branches: readonly string[], { standby, profile }:
     /** Waits until the hub has recorded nothing for so long. A hub that never stops recording is measured as it is. */
     async settle(quietMs: number): Promise<void> {
       const deadline = Date.now() + 2 * LIMIT_MS;
-      for (let [last, since] = [head(), Date.now()]; Date.now() < Math.min(since + quietMs, deadline); ) {
+      for (let [last, since] = [head(), Date.now()]; Date.now() < Math.min(since + quietMs, deadline);) {
         await sleep(1_000);
         const now = head();
         if (now !== last) [last, since] = [now, Date.now()];

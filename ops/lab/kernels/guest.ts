@@ -35,8 +35,6 @@ const PROGRAMS = [
 /** Packages that stay outside the bundles: SQLite's, and those that tap requires at run time. */
 const UNBUNDLED = [
   'better-sqlite3',
-  'bindings',
-  'file-uri-to-path',
   'react-element-to-jsx-string',
   'react',
   'react-is',

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../events/group-by.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import { lapseText } from '../../../events/time/period.ts';
 import { type Check, readiness } from '../../health/evaluate.ts';
@@ -15,7 +14,7 @@ function exitsCheck(context: ApiContext): Check {
     const { exits, traffic, state, faults } = nowOf(service).verdict;
     return exits === null || (traffic === 'direct' && state === 'down') ? faults.slice(0, 1) : [];
   });
-  const texts = [...groupBy(faults, (fault) => lapseText({ ...fault, detail: null }))].map(
+  const texts = [...Map.groupBy(faults, (fault) => lapseText({ ...fault, detail: null }))].map(
     ([text, { length }]) => `${length} ${length === 1 ? 'service' : 'services'} ${text}`,
   );
   return { name: 'exits', ok: texts.length === 0, detail: texts.join('; ') || '-' };

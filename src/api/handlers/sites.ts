@@ -1,7 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import type { Work } from '../../../events/slices.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
@@ -38,7 +37,7 @@ import { servicesNow } from '../verdicts.ts';
 export function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
   const { views, identity } = context;
   const [configured, nowOf] = [configuredSites(views), servicesNow(context)];
-  const ownLinks = groupBy(
+  const ownLinks = Map.groupBy(
     linkServices(views).filter(({ entry }) => entry === identity.peerId),
     ({ to }) => to,
   );

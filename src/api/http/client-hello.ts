@@ -10,7 +10,7 @@ const MESSAGE_HEADER = 4;
 export function hasWholeHello(bytes: Buffer): boolean {
   const header = Buffer.alloc(MESSAGE_HEADER);
   let length = 0;
-  for (let at = 0; bytes[at] === TLS_HANDSHAKE && at + RECORD_HEADER <= bytes.length; ) {
+  for (let at = 0; bytes[at] === TLS_HANDSHAKE && at + RECORD_HEADER <= bytes.length;) {
     const start = at + RECORD_HEADER;
     at = start + bytes.readUInt16BE(start - 2);
     if (at === start || at > bytes.length) return false;

@@ -49,7 +49,7 @@ export function pageOf<T>(
 function startAfter<T>(items: readonly T[], after: Place, place: (item: T) => Place): number {
   // An item that is still in its place is found by bisection, so reading all pages does not cost their number squared.
   let low = 0;
-  for (let high = items.length; low < high; ) {
+  for (let high = items.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (place(items[middle] as T).hlc < after.hlc) low = middle + 1;
     else high = middle;

@@ -1,7 +1,6 @@
 /** The deviations that last now, in the forms that the answers need. */
 import type { ServiceId } from '../../../events/brand.ts';
 import { type Deviation, OUTCOMES } from '../../../events/deviation.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import type { Measure } from '../../../events/text/deviation-text.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
 import type { DeviationFacts } from '../../health/facts.ts';
@@ -40,7 +39,7 @@ export const deviationResource = (one: Deviation) => ({ ...measureOf(one), since
 
 /** By service. A bypass is left out, because the service's own state tells of it. */
 export const deviationsByService = (context: Source): ReadonlyMap<string, readonly DeviationFacts[]> =>
-  groupBy(
+  Map.groupBy(
     deviationFacts(context).filter(({ outcome }) => outcome !== 'bypassed'),
     ({ service_id }) => service_id,
   );

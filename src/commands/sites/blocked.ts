@@ -1,6 +1,5 @@
 /** The events that block and release the networks that have left their sites. */
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { blockedAfter } from '../../../projections/sites/blocked.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
 import type { BlockedNetwork, Views } from '../../../projections/views.ts';
@@ -10,7 +9,7 @@ import { requireChangeable } from '../gate.ts';
 import { invalid } from './lookup.ts';
 
 const eventsOf = (type: 'site.networks_blocked' | 'site.networks_released', all: readonly BlockedNetwork[]) =>
-  [...groupBy(all, ({ site_id }) => site_id)].map(
+  [...Map.groupBy(all, ({ site_id }) => site_id)].map(
     ([entity, some]): AnyNewEvent => ({ type, entity, data: { networks: some.map(({ cidr }) => cidr) } }),
   );
 

@@ -1,7 +1,6 @@
 /** Brings the services between the sites in line with the gateways and the layout. */
 import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { choiceOf, isNarrowed } from '../../../events/net/route-choice.ts';
 import { addedValues } from '../../../events/service-settings.ts';
 import { ALL_SITES } from '../../../events/sites.ts';
@@ -150,7 +149,7 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
   for (const { routes } of known.filter(isStale))
     for (const route of routes) yield* dropRoute(transaction, route);
 
-  const present = groupBy(
+  const present = Map.groupBy(
     known.filter(({ service }) => views.services.get(service.id)),
     linkKey,
   );

@@ -1,7 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Answer, ItemOf } from '../../../cli/answers.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { roleText } from '../../../events/text/role-text.ts';
 import { connectedText, withJoinedOutages } from '../../../projections/verdict/site-text.ts';
 import type { ClusterIncident, Story } from '../../../projections/verdict/story.ts';
@@ -177,7 +176,7 @@ function PresentHealth({ network }: Scene) {
     network?.site_map?.sites.filter(({ gateways }) => gateways.some(({ id }) => id === peer)) ?? [];
   const all = answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host })));
   const conditions = worstFirst(
-    [...groupBy(all, ({ code, text, remedy }) => `${code} ${text} ${remedy}`).values()].flatMap((same) =>
+    [...Map.groupBy(all, ({ code, text, remedy }) => `${code} ${text} ${remedy}`).values()].flatMap((same) =>
       same.slice(0, 1).map((one) => ({ ...one, hosts: same.map(({ host }) => host) })),
     ),
   );
@@ -203,7 +202,7 @@ function PresentHealth({ network }: Scene) {
         />
       )}
       <AllConditions story={story} count={conditions.length}>
-        {[...groupBy(conditions, ({ code }) => code)].map(([code, alike]) => (
+        {[...Map.groupBy(conditions, ({ code }) => code)].map(([code, alike]) => (
           <Findings key={code} alike={alike} />
         ))}
       </AllConditions>

@@ -1,5 +1,4 @@
 /** One line for each link between two sites. Its state follows from the exits that the two ends use. Pure. */
-import { groupBy } from '../../../events/group-by.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
 
 export interface SiteLine {
@@ -31,8 +30,8 @@ export function linesOf(
   const byId = new Map(sites.filter(hasLinks).map((site) => [site.id, site]));
   const [hub, standby] = ['hub', 'standby_hub'].map((role) => sites.find((one) => one.role === role));
   const links = sites.flatMap((site) => site.links);
-  const between = groupBy(links, ({ from_id, to_id }) => keyOf(from_id, to_id));
-  const carried = groupBy(links, ({ from_id, exit_id }) => keyOf(from_id, exit_id));
+  const between = Map.groupBy(links, ({ from_id, to_id }) => keyOf(from_id, to_id));
+  const carried = Map.groupBy(links, ({ from_id, exit_id }) => keyOf(from_id, exit_id));
   // The hub also tries its standby for a branch that is down, and nothing arrives there.
   const detours = new Set(
     links

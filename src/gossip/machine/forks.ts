@@ -105,7 +105,7 @@ export function createForks(deps: ForksDeps): Forks {
 
   /** Nothing less than a transaction is signed, so nothing less can end a history that others are to verify. */
   const startOfTransaction = (origin: PeerId, seq: number): number => {
-    for (let until = seq; until > 1; ) {
+    for (let until = seq; until > 1;) {
       const from = Math.max(1, until - STRIDE);
       const before = log.range(origin, from, until - from).filter((event) => event.seq < until);
       // Not held so far: nothing to say about it.

@@ -663,7 +663,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const { gap } = link;
       const overdue = clock.monotonic() - contactLifetime(heartbeat, peerCount());
       const lasted = gap === undefined ? 0 : gap.seenAt - gap.since;
-      // Node 20 takes 20 µs for a large object that begins with a spread, and a hub asks about every branch.
+      // V8 is slow to build a large object that begins with a spread, and a hub asks about every branch.
       const { state, reason, reason_code } = membership.stateOf(link);
       return {
         state,

@@ -4,7 +4,6 @@
  */
 import type { PeerId } from '../../../events/brand.ts';
 import { supports } from '../../../events/features.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../../projections/views.ts';
@@ -37,7 +36,7 @@ function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[])
     ),
   );
   const dense = members.map(idOf).filter((id) => !sparse.has(id));
-  const bySite = groupBy(
+  const bySite = Map.groupBy(
     members.filter(({ site_id }) => site_id !== undefined),
     ({ site_id }) => site_id,
   );

@@ -5,12 +5,6 @@ import { of } from './of-facts.ts';
 
 /** The last day with security fixes, by major version: https://github.com/nodejs/Release#release-schedule */
 const NODE_END_OF_LIFE: Readonly<Record<string, string>> = {
-  20: '2026-04-30',
-  21: '2024-06-01',
-  22: '2027-04-30',
-  23: '2025-06-01',
-  24: '2028-04-30',
-  25: '2026-06-01',
   26: '2029-04-30',
 };
 

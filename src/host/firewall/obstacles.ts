@@ -1,6 +1,5 @@
 /** Finds the rules that stop carried traffic, by following the packets of each route's clients. Pure. */
 
-import { groupBy } from '../../../events/group-by.ts';
 import type { ClosedLan, FirewallObstacle, FirewallProgram } from '../../health/facts.ts';
 import type { NftTable } from '../../kernel/contract.ts';
 import { word } from '../../kernel/rule-walk/bits.ts';
@@ -90,7 +89,7 @@ function refusedDirections(host: Host, table: NftTable, crossings: readonly Cros
     const elsewhere = refusalOf([{ ...one, from: any, to: any }], follow('one'));
     return !elsewhere || ruleName(elsewhere) !== ruleName(refusal) || namesTunnels(table);
   };
-  return [...groupBy(crossings, ({ direction, to }) => `${direction} ${to.length}`).values()].flatMap(
+  return [...Map.groupBy(crossings, ({ direction, to }) => `${direction} ${to.length}`).values()].flatMap(
     (all) => {
       const [first, refusal] = [all[0], refusalOf(all, follow('one'))];
       return first && refusal && !isDeliberate(first, refusal) ? { crossing: first, refusal } : [];
@@ -172,7 +171,7 @@ function obstaclesOfTable(whole: Host, table: NftTable, gateway: Gateway) {
   const host = { ...whole, tables: [table] };
   const crossings = gateway.crossings.filter(({ to }) => table.family !== (to.length === 32 ? 'ip6' : 'ip'));
   const outward = crossings.filter(({ direction }) => direction === 'outward');
-  const captured = [...groupBy(outward, ({ route }) => route).values()].map((all) => ({
+  const captured = [...Map.groupBy(outward, ({ route }) => route).values()].map((all) => ({
     refusal: refusalOf(all, (one) => walkInput(host, one, applies, 'one')),
   }));
   const forwarded = refusedDirections(host, table, crossings, applies);
@@ -216,7 +215,7 @@ export function findObstacles(host: Host, gateway: Gateway) {
     .map((table) => obstaclesOfTable(host, table, gateway));
   // One command of a program covers all its tables and chains.
   const obstacles = [
-    ...groupBy(
+    ...Map.groupBy(
       found.flatMap((one) => one.obstacles),
       (one) => (one.program ? `${one.program} ${one.refuses}` : one),
     ).values(),
@@ -242,7 +241,7 @@ export function findObstacles(host: Host, gateway: Gateway) {
 
 /** The interfaces of a site's networks on which no TCP gets out or in. One that was added after setup has no rules yet. */
 export function closedLans(host: Host, lans: readonly Lan[], crossings: readonly Crossing[]): ClosedLan[] {
-  return [...groupBy(lans, ({ link }) => link.name)].flatMap(([device, all]) => {
+  return [...Map.groupBy(lans, ({ link }) => link.name)].flatMap(([device, all]) => {
     const own = crossings.filter(({ arrival, departure }) => [arrival.name, departure.name].includes(device));
     const refusal = refusalOf(own, (one) => walkForward(host, one, true, 'all'));
     const [first] = all;

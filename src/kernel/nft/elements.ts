@@ -145,7 +145,7 @@ export function elementText(element: NftElement): string {
 type OnElement = (element: NftElement) => void;
 
 export function readElements(bytes: Buffer, from: number, to: number, onElement: OnElement): void {
-  for (let at = from; at + ATTRIBUTE_HEADER <= to; ) {
+  for (let at = from; at + ATTRIBUTE_HEADER <= to;) {
     const length = readHost16(bytes, at);
     if (length < ATTRIBUTE_HEADER || at + length > to) return;
     if ((readHost16(bytes, at + 2) & NLA_TYPE_MASK) === NFTA_SET_ELEM_LIST_ELEMENTS) {
@@ -156,7 +156,7 @@ export function readElements(bytes: Buffer, from: number, to: number, onElement:
 }
 
 function readList(bytes: Buffer, from: number, to: number, onElement: OnElement): void {
-  for (let at = from; at + ATTRIBUTE_HEADER <= to; ) {
+  for (let at = from; at + ATTRIBUTE_HEADER <= to;) {
     const length = readHost16(bytes, at);
     if (length < ATTRIBUTE_HEADER || at + length > to) return;
     onElement(readElement(bytes, at + ATTRIBUTE_HEADER, at + length));
@@ -169,7 +169,7 @@ function readElement(bytes: Buffer, from: number, to: number): NftElement {
   let data: string | undefined;
   let suffix = '';
   let comment = '';
-  for (let at = from; at + ATTRIBUTE_HEADER <= to; ) {
+  for (let at = from; at + ATTRIBUTE_HEADER <= to;) {
     const length = readHost16(bytes, at);
     if (length < ATTRIBUTE_HEADER || at + length > to) break;
     switch (readHost16(bytes, at + 2) & NLA_TYPE_MASK) {

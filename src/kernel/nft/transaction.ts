@@ -1,5 +1,4 @@
 /** Encodes an nf_tables transaction: BATCH_BEGIN with the generation it was computed from, the steps, BATCH_END. */
-import { groupBy } from '../../../events/group-by.ts';
 import { atOnce, type Work } from '../../../events/slices.ts';
 import type {
   NftBaseChain,
@@ -162,7 +161,7 @@ export class Transaction {
   addElements(set: NftSet, elements: readonly NftElement[]): void {
     // The elements of one message have one length.
     const groups = elements.some(({ comment }) => comment)
-      ? groupBy(elements, ({ comment = '' }) => comment)
+      ? Map.groupBy(elements, ({ comment = '' }) => comment)
       : [['', elements] as const];
     for (const [comment, group] of groups) {
       const layout = comment === '' ? layoutOf(set) : { ...layoutOf(set), userdata: encodeComment(comment) };

@@ -21,7 +21,7 @@ export function encodeComment(comment: string): string | undefined {
 export function decodeComment(userdata: string | undefined): string {
   if (userdata === undefined) return '';
   const bytes = Buffer.from(userdata, 'hex');
-  for (let at = 0; at + 2 <= bytes.length; ) {
+  for (let at = 0; at + 2 <= bytes.length;) {
     const length = bytes.readUInt8(at + 1);
     if (bytes.readUInt8(at) === RULE_COMMENT) {
       return bytes.toString('utf8', at + 2, Math.min(bytes.length, at + 2 + length)).replace(/\0+$/, '');

@@ -94,7 +94,7 @@ const NEXT_HOP_HEADER = 8;
 function readNextHops(multipath: string): NonNullable<Route['nextHops']> {
   const bytes = Buffer.from(multipath, 'hex');
   const hops = [];
-  for (let at = 0; at + NEXT_HOP_HEADER <= bytes.length; ) {
+  for (let at = 0; at + NEXT_HOP_HEADER <= bytes.length;) {
     const end = at + Math.max(NEXT_HOP_HEADER, readHost16(bytes, at));
     const gateway = gatewayOf(decodeAttributes(routeSchema, bytes, at + NEXT_HOP_HEADER, end));
     hops.push({ gateway, oif: readHost32(bytes, at + 4) });

@@ -6,11 +6,7 @@ import { isTracked, merged, type Packet } from './packet.ts';
 /** `refuse` is RST or "port unreachable"; `prohibit` is any other ICMP error. */
 export type Verdict = 'drop' | 'refuse' | 'prohibit' | 'unknown';
 export type Action =
-  | Verdict
-  | 'accept'
-  | 'continue'
-  | 'return'
-  | { readonly chain: string; readonly returns: boolean };
+  Verdict | 'accept' | 'continue' | 'return' | { readonly chain: string; readonly returns: boolean };
 
 /** Of one expression. An empty effect lets the rule continue. */
 export interface Effect {

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../events/group-by.ts';
 import { UPLINK_TABLES } from '../../../projections/desired/marks.ts';
 import type {
   IpFamily,
@@ -95,7 +94,7 @@ export function planTunnelRouting(
   const differences: Difference[] = [];
   const addRoutes: RouteRequest[] = [];
   const routes = new Set(observed.routes);
-  const byTable = groupBy(observed.routes, ({ table }) => table);
+  const byTable = Map.groupBy(observed.routes, ({ table }) => table);
   for (const family of families)
     for (const { mark, index } of tunnels.filter(({ hasFailed }) => !hasFailed)) {
       const table = mark;

@@ -1,4 +1,3 @@
-import { groupBy } from '../../../events/group-by.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import type { Kernel, PolicyRule, Route, RouteRequest, RuleRequest } from '../../kernel/contract.ts';
 import { networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
@@ -103,8 +102,8 @@ export function planSources(
   observed: ObservedSources,
 ): SourcePlan {
   const differences: Difference[] = [];
-  const rulesOf = groupBy(observed.rules, ({ table }) => table);
-  const routesOf = groupBy(observed.routes, ({ table }) => table);
+  const rulesOf = Map.groupBy(observed.rules, ({ table }) => table);
+  const routesOf = Map.groupBy(observed.routes, ({ table }) => table);
   const add = { routes: [] as RouteRequest[], rules: [] as RuleRequest[] };
   for (const { one, routing } of wanted) {
     const [rules = [], routes = []] = [rulesOf.get(tableOf(one)), routesOf.get(tableOf(one))];

@@ -1,5 +1,4 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
-import { groupBy } from '../../../events/group-by.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -55,12 +54,12 @@ type Grouped = InnerNetwork & { readonly set: string };
 /** One set for each family, prefix length and list of uplinks, because a gateway may have hundreds of VLANs. */
 const grouped = (networks: readonly InnerNetwork[]): readonly Grouped[] =>
   [
-    ...groupBy(
+    ...Map.groupBy(
       networks,
       ({ cidr, behind }) => `${behind ?? 'inner'}_${familyOf(cidr)}_${prefixLength(cidr)}`,
     ),
   ].flatMap(([name, all]) =>
-    [...groupBy(all, ({ outer }) => outer.join('/')).values()].flatMap((some, at) =>
+    [...Map.groupBy(all, ({ outer }) => outer.join('/')).values()].flatMap((some, at) =>
       some.map((one) => ({ ...one, set: at === 0 ? name : `${name}_${at + 1}` })),
     ),
   );

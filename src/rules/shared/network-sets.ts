@@ -1,5 +1,4 @@
 import type { Cidr } from '../../../events/brand.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { IpFamily, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -19,29 +18,29 @@ export function networkSets(
   name: string,
   members: readonly { readonly cidr: Cidr; readonly tunnel?: number }[],
 ) {
-  const groups = [...groupBy(members, ({ cidr }) => `${name}_${familyOf(cidr)}_${prefixLength(cidr)}`)].map(
-    ([set, all]) => {
-      const [{ cidr, tunnel }] = all as [(typeof all)[number]];
-      const family = familyOf(cidr);
-      const { length } = ADDRESSES[family];
-      const keyAt = (side: 'source' | 'dest', view?: View) => [
-        ...matchFamily(family),
-        loadAddress(family, side, view),
-        maskRegister(maskBytes(prefixLength(cidr), length)),
-        ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
-      ];
-      const key = keyAt('source');
-      const keyTypes: NftSet['keyTypes'] = [
-        `${family}_addr`,
-        ...(tunnel === undefined ? [] : (['ifname'] as const)),
-      ];
-      const elements = all.map((one) => ({
-        key:
-          addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
-      }));
-      return { set: { name: set, keyTypes, elements }, family, key, keyAt, match: [...key, lookupSet(set)] };
-    },
-  );
+  const groups = [
+    ...Map.groupBy(members, ({ cidr }) => `${name}_${familyOf(cidr)}_${prefixLength(cidr)}`),
+  ].map(([set, all]) => {
+    const [{ cidr, tunnel }] = all as [(typeof all)[number]];
+    const family = familyOf(cidr);
+    const { length } = ADDRESSES[family];
+    const keyAt = (side: 'source' | 'dest', view?: View) => [
+      ...matchFamily(family),
+      loadAddress(family, side, view),
+      maskRegister(maskBytes(prefixLength(cidr), length)),
+      ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
+    ];
+    const key = keyAt('source');
+    const keyTypes: NftSet['keyTypes'] = [
+      `${family}_addr`,
+      ...(tunnel === undefined ? [] : (['ifname'] as const)),
+    ];
+    const elements = all.map((one) => ({
+      key:
+        addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
+    }));
+    return { set: { name: set, keyTypes, elements }, family, key, keyAt, match: [...key, lookupSet(set)] };
+  });
   return {
     sets: groups.map(({ set }): NftSet => set),
     /** A packet passes one of these tests if its source is in a set. */

@@ -1,6 +1,5 @@
 /** Finds the tunnels and routes of the services with `keep_source`, for the rules of kept-sources.ts. Pure. */
 import type { Cidr } from '../../../events/brand.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { familyOf } from '../../../events/net/cidr.ts';
 import { networkIndex } from '../../../events/net/network-index.ts';
 import { isWithin } from '../../../events/net/route-choice.ts';
@@ -81,7 +80,7 @@ export function createKeptPlan() {
   let cutters = new Map<string, NarrowedRoutes>();
   const own = memoLast(ownOf);
   const exitsOf = memoLast((exits: DesiredTunnels['tproxy']['exits']) => ({
-    byPeer: groupBy(exits, ({ peer_id }) => peer_id),
+    byPeer: Map.groupBy(exits, ({ peer_id }) => peer_id),
     values: new Map(exits.map((one) => [one.service_id, keptValue(one.kept_sources !== undefined)])),
   }));
 

@@ -1,6 +1,5 @@
 /** The witnesses: the clients' own records, and a capture on every line. Neither asks an agent. */
 import { join } from 'node:path';
-import { groupBy } from '../../../events/group-by.ts';
 import { type Lab, ROOT } from '../../../ops/lab/lab.ts';
 import { lanHostOf } from '../../../ops/lab/topology.ts';
 import type { Fate, Plan, Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
@@ -36,7 +35,7 @@ function fateOfSecond(notes: readonly Note[], plane: Plane): { fate: Fate; exit?
 
 function fatesOf(notes: readonly Note[], plane: Plane): Witnessed['fates'][Plane] {
   const spans: { from: number; until: number; fate: Fate; exit?: string }[] = [];
-  for (const [from, own] of groupBy(notes, ({ ms }) => ms - (ms % 1_000))) {
+  for (const [from, own] of Map.groupBy(notes, ({ ms }) => ms - (ms % 1_000))) {
     const [found, last] = [fateOfSecond(own, plane), spans.at(-1)];
     if (found === undefined) continue;
     if (last?.until === from && last.fate === found.fate && last.exit === found.exit) last.until += 1_000;
@@ -46,7 +45,7 @@ function fatesOf(notes: readonly Note[], plane: Plane): Witnessed['fates'][Plane
 }
 
 function witnessedIn(notes: readonly Note[]): Witnessed {
-  const byKind = groupBy(notes, ({ kind }) => kind);
+  const byKind = Map.groupBy(notes, ({ kind }) => kind);
   const of = (kind: string) => byKind.get(kind) ?? [];
   const sum = (index: number) => of('bytes').reduce((all, { words }) => all + Number(words[index]), 0);
   const stallOf = ({ ms, words: [name] }: Note): Span => ({

@@ -1,7 +1,6 @@
 /** The exit of 50 services goes down again and again. The agents' clock skips the waits between the outages. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import { groupBy } from '../../../events/group-by.ts';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
@@ -58,7 +57,7 @@ t.test(
     for (const type of ['condition.began', 'condition.ended'])
       conditions.push(...(await get(`/events?type=${type}&limit=500`)).events);
     const most = Math.max(
-      ...[...groupBy(conditions, ({ data }) => data.code + data.subject).values()].map(
+      ...[...Map.groupBy(conditions, ({ data }) => data.code + data.subject).values()].map(
         ({ length }) => length,
       ),
     );

@@ -213,7 +213,7 @@ clusters:
       });
       const ask = () => world.agent('exit').request('POST', '/v1/oauth/token', { body: form });
       // Bounded by the burst of the rate limit.
-      for (let tries = 0; tries < 500 && (await ask()).status !== 429; ) tries += 1;
+      for (let tries = 0; tries < 500 && (await ask()).status !== 429;) tries += 1;
       // The bucket gains a token each second, and the command may need longer to start.
       for (let round = 1; ; round += 1) {
         let running = true;

@@ -98,5 +98,5 @@ t.test('a Node that is too old is named', async (t) => {
   const result = spawnSync(process.execPath, ['--import', old, join(root, 'dist/cli/main.js')], {
     encoding: 'utf8',
   });
-  t.match(result, { status: 3, stderr: /^Error: Arctic needs Node\.js 20\.18\.1 or newer, but [^\n]*\n$/ });
+  t.match(result, { status: 3, stderr: /^Error: Arctic needs Node\.js 26 or newer, but [^\n]*\n$/ });
 });

@@ -16,7 +16,7 @@ export function startPrograms(t: { teardown(end: () => unknown): void }) {
   const answers = createInterface(child.stdout)[Symbol.asyncIterator]();
   return async (...command: readonly unknown[]) => {
     child.stdin.write(`${JSON.stringify(command)}\n`);
-    return JSON.parse((await answers.next()).value);
+    return JSON.parse(String((await answers.next()).value));
   };
 }
 

@@ -27,7 +27,7 @@ async function settle(
 ) {
   const seen: Seen = {};
   const deadline = Date.now() + SETTLE_MS;
-  for (let open = names; open.length > 0 && Date.now() < deadline; ) {
+  for (let open = names; open.length > 0 && Date.now() < deadline;) {
     Object.assign(seen, await traffic.look(open));
     open = open.filter((name) => !isRight(name, seen));
   }

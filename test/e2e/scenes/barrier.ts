@@ -33,7 +33,7 @@ async function onEach<T>(
 /** A host's own events include local ones, which are never replicated. */
 async function newestFrom(member: Member, origin: string): Promise<LogEvent[]> {
   const limit = origin === member.identity.peer_id ? 20 : 1;
-  for (let cursor = ''; ; ) {
+  for (let cursor = ''; ;) {
     const { events, next_cursor } = await get<{ events: LogEvent[]; next_cursor: string | null }>(
       member,
       `/v1/events?origin=${origin}&order=desc&limit=${limit}${cursor}`,

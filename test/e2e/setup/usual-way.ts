@@ -44,7 +44,7 @@ export function operate(person: Person): Operator {
     async choose(question, line) {
       await person.sees(question, 90_000);
       await person.sees(/\(arrow keys, then Enter\)$/);
-      for (const passed = new Set<string>(); !line.test(cursor()); ) {
+      for (const passed = new Set<string>(); !line.test(cursor());) {
         const before = cursor();
         if (passed.has(before)) throw new Error(`no line is ${line}; the screen:\n${person.screen()}`);
         passed.add(before);

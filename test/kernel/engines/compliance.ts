@@ -228,7 +228,7 @@ export async function runCompliance(t: Test, transport: Transport = 'tcp', resum
         };
         client.on('data', () => random(4) === 0 && halt());
       }
-      for (let at = 0; at < sent.length && !client.destroyed; ) {
+      for (let at = 0; at < sent.length && !client.destroyed;) {
         const size = random(3) === 0 ? 1 + random(3) : 1 + random(60_000);
         client.write(sent.subarray(at, at + size));
         at += size;

@@ -22,7 +22,7 @@ export async function echo(socket: Socket, length = 8): Promise<boolean> {
   const sent = randomBytes(length);
   const chunks: Buffer[] = [];
   socket.write(sent);
-  for (let left = length; left > 0; ) {
+  for (let left = length; left > 0;) {
     const chunk: Buffer | null = socket.read();
     if (socket.errored) throw socket.errored;
     if (chunk === null) await once(socket, 'readable');

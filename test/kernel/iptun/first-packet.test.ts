@@ -102,7 +102,7 @@ async function exchange(lab: CallsLab, kind: 'call' | 'poll' = 'call') {
 }
 
 async function exchangeUntil(lab: CallsLab, kind: 'call' | 'poll', arrived: number, readable: number) {
-  for (const until = performance.now() + DEADLINE_MS; ; ) {
+  for (const until = performance.now() + DEADLINE_MS; ;) {
     const seen = await exchange(lab, kind);
     const isRight = seen.arrived.length === arrived && seen.readable.length === readable;
     if (isRight || performance.now() > until) return isRight ? 'right' : seen;
@@ -213,7 +213,7 @@ t.test('a call counts for its own service when a restarted entry hears the serve
   await lab.start('entry');
   // Only these flows' ports show which end is the server. The entry may hear any packet of a burst first.
   const heard = new Set<string>();
-  for (const until = performance.now() + DEADLINE_MS; heard.size < 2 && performance.now() < until; )
+  for (const until = performance.now() + DEADLINE_MS; heard.size < 2 && performance.now() < until;)
     for (const one of (await lab.send('server', 'call', 'udp')).arrived) heard.add(one);
   t.strictSame([...heard].sort(), ['server call udp ipv4', 'server call udp ipv6']);
   await lab.send('server');

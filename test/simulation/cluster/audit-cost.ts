@@ -10,7 +10,6 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { systemClock, systemRandom } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { openLog } from '../../../events/log/log.ts';
 import { isoTime } from '../../../events/time/hlc.ts';
@@ -53,7 +52,7 @@ const dayOf = (dataDir: string, from: number): Day =>
     dataDir,
     Date.now,
     (log) =>
-      groupBy(
+      Map.groupBy(
         log
           .read({ after: log.positionAt(from), stream: 'local' })
           .filter(({ type }) => !type.startsWith('flapping.')),

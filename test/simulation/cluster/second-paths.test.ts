@@ -105,7 +105,7 @@ for (const seed of seeds('1'))
         const wasLinked = layout.links.delete(pairOf(...sites));
         if (!wasLinked) layout.links.add(pairOf(...sites));
         await call(cluster, 'hq', 'POST', `/v1/sites/${wasLinked ? 'unlink' : 'link'}`, { sites });
-        for (const end = world.time.now + RETURNS_MS; world.time.now < end; ) {
+        for (const end = world.time.now + RETURNS_MS; world.time.now < end;) {
           await pass();
           if (wrongWays().length === 0) break;
         }

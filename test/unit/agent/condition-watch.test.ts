@@ -75,7 +75,7 @@ t.test('an idle host evaluates every 15 s, and at once when it has traffic or an
   pass(21, true);
   t.equal(count(), 1);
   pass(100, false);
-  for (const last = evaluations(); evaluations() === last; ) pass(1, false);
+  for (const last = evaluations(); evaluations() === last;) pass(1, false);
   pass(6, false);
   const asleep = evaluations();
   isIdle = false;

@@ -35,7 +35,7 @@ t.test('secrets do not get into a line', async (t) => {
 });
 
 t.test('a line stays a line, and says what was logged', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), fc.string(), (text, key) => {
       const line = toLogfmt(JSON.stringify({ level: 'info', msg: text, [`k${key}`]: text }));
       const message = /^level=info msg=("(?:[^"\\]|\\.)*"|[^\s"]*)/u.exec(line)?.[1] ?? '';

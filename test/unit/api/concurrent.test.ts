@@ -121,7 +121,7 @@ t.test(
     for (const service of [web, large, other])
       for (const order of service === other ? ['asc'] : ['asc', 'desc']) {
         const positions: number[] = [];
-        for (let cursor = ''; cursor !== '&cursor=null'; ) {
+        for (let cursor = ''; cursor !== '&cursor=null';) {
           const limit = service === other ? 1_000 : 25;
           const page = await get(
             `/v1/events?entity=${service}&related=true&order=${order}&limit=${limit}${cursor}`,

@@ -137,7 +137,7 @@ t.test('a network without its parts has every other address exactly once', async
   const part = fc
     .tuple(fc.nat(255), fc.integer({ min: 25, max: 32 }))
     .map(([last, length]) => `10.0.0.${last & (0xff << (32 - length))}/${length}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
       const pieces = withoutNetworks('10.0.0.0/24', parts);
       const [kept, gone] = [pieces.map(listOf), parts.map(listOf)];

@@ -133,7 +133,7 @@ t.test('the export of every release gets its rows in the merged report', async (
 type Files = readonly (readonly [name: string, text: string])[];
 const tar = gunzipSync(readFileSync(SAMPLE));
 const FILES: [string, string][] = [];
-for (let at = 0; tar[at] !== 0; ) {
+for (let at = 0; tar[at] !== 0;) {
   const size = Number.parseInt(tar.toString('latin1', at + 124, at + 135), 8);
   FILES.push([
     tar.toString('utf8', at + 'arctic-audit/'.length, tar.indexOf(0, at)),

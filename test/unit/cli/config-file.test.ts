@@ -23,7 +23,7 @@ const cluster = fc.record({
 });
 
 t.test('what is written is what is read, and writing it again changes nothing', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(text, cluster, { maxKeys: 3 }), (clusters) => {
       const first = Object.keys(clusters)[0];
       const config: Config = {
@@ -66,7 +66,7 @@ t.test('any text is a configuration, or refused in one line with file and line',
     fc.string({ unit: 'binary' }),
     fc.array(pieces, { maxLength: 30 }).map((all) => all.join('')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(source, (one) => {
       try {
         parseConfig(one, '/c.yaml');

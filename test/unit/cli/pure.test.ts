@@ -51,7 +51,7 @@ t.test('any command line is parsed, or refused in one line', async () => {
     fc.constantFrom('--', '-', '-o', '-ojson', '--json=maybe', '--no-color', '__proto__', 'constructor'),
     fc.string(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { maxLength: 8 }), (argv) => {
       try {
         parseArguments(argv, GROUPS);
@@ -96,7 +96,7 @@ t.test('no secret leaves through the trace', async (t) => {
     'secret',
     'recovery_token',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(secret, field, (value, name) => {
       const nested = { a: [{ [name]: value }], [name]: value };
       return (
@@ -117,7 +117,7 @@ t.test('a table fits its width and never cuts an id', async () => {
     { title: 'ID', value: (row: { id: string; name: string }) => row.id },
     { title: 'NAME', value: (row: { id: string; name: string }) => row.name, shrinkTo: 4 },
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ id: fc.stringMatching(/^[a-z]{1,30}$/), name: fc.string({ unit: 'grapheme' }) })),
       (rows) => {

@@ -117,7 +117,7 @@ const anyChange: fc.Arbitrary<(cluster: Cluster) => Change> = fc.oneof(
 );
 
 t.test('all of them or none, as if one by one', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyChange, { minLength: 1, maxLength: 8 }), (makers) => {
       const single = cluster(t);
       const together = cluster(t);

@@ -25,7 +25,7 @@ const dotted = (address: number) => [24, 16, 8, 0].map((shift) => (address >>> s
 
 t.test('any IPv4 network is taken as it is, and host bits are refused with the network', async () => {
   const unicast = fc.integer({ min: 1 * 2 ** 24, max: 126 * 2 ** 24 });
-  fc.assert(
+  await fc.assert(
     fc.property(unicast, fc.integer({ min: 8, max: 32 }), (address, length) => {
       const network = maskedV4(address, length);
       const text = `${dotted(address)}/${length}`;
@@ -39,7 +39,7 @@ t.test('any IPv4 network is taken as it is, and host bits are refused with the n
 
 t.test('any IPv6 network has one text', async () => {
   const groups = fc.array(fc.integer({ min: 0, max: 0xffff }), { minLength: 8, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(groups, fc.integer({ min: 16, max: 128 }), (given, length) => {
       const [, ...rest] = given;
       const address = [0x2001, ...rest].map((group) => group.toString(16));
@@ -64,7 +64,7 @@ t.test('nothing but a CIDR or an ArcticError comes out, whatever goes in', async
   const sparse = fc
     .tuple(fc.array(group, { minLength: 8, maxLength: 8 }), fc.integer({ min: 0, max: 128 }))
     .map(([groups, length]) => `${groups.join(':')}/${length}`);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(fc.string(), fc.ipV4(), fc.ipV6(), sparse, fc.stringMatching(/^[0-9a-f:./%]{0,50}$/)),
       (text) => {

@@ -178,7 +178,7 @@ t.test('after a rewind, a service carries only flows that it carried in both his
     t.ok(now.length > 0 && now.length < FLOWS.length);
     t.strictSame(now, both, `the rest of a narrowed route stays encrypted: ${Object.keys(narrower)}`);
   }
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(route, { minLength: 1, maxLength: 2 }),
       fc.array(step, { maxLength: 4 }),

@@ -24,7 +24,7 @@ t.test('each state begins on its day', async (t) => {
 });
 
 t.test('the next change is the first moment of another state', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -100 * DAY, max: 100 * DAY }), (offset) => {
       const now = EXPIRY + offset;
       const state = licenseStateAt(expires, now);

@@ -147,7 +147,7 @@ const anyStep = fc.record({
 
 t.test('whatever hosts change without contact, an older agent has exactly the plain routes', async (t) => {
   let narrowed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyStep, { minLength: 10, maxLength: 30 }), (steps) => {
       const { history, decide } = cluster();
       const known = new Map([1, 3, 4].map((host) => [host, [...history.events]]));

@@ -135,7 +135,7 @@ function described(rows, { entries }) {
 
 t.test('every gateway routes each network to its one site', async (t) => {
   let accepted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (drawn) => {
       const { hq, log, views, admit, invite, change } = createOffices(t);
       const peers = [

@@ -158,7 +158,7 @@ t.test('no text makes it fall over: a clear first line and exit code 3, or a fil
       return whole.slice(0, place) + put + whole.slice(place + 1);
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (input) => {
       formatText(input);
       const fault = faultOf(input, { A: '7' });
@@ -188,7 +188,7 @@ t.test('nesting without end and aliases without end are refused at once', async 
 t.test('what every file can say has a JSON Schema, and the published one is up to date', async (t) => {
   t.same(JSON.parse(readFileSync(SCHEMA_FILE, 'utf8')), JSON.parse(JSON.stringify(clusterSchema())));
   const check = Compile(ClusterFile);
-  fc.assert(fc.property(anySpec, (spec) => check.Check(fileData(spec))));
+  await fc.assert(fc.property(anySpec, (spec) => check.Check(fileData(spec))));
   for (const name of ['three-peers.yaml']) t.ok(check.Check(parse(fixture(name))), name);
   t.ok(check.Check(parse(template(undefined))));
   t.notOk(check.Check({ version: 'v1', peers: [{ name: 'a', adress: 'x' }] }));
@@ -201,7 +201,7 @@ t.test('the template is a valid file in the common layout', async (t) => {
 
 t.test('fmt keeps comments and meaning, and done twice changes nothing', async (t) => {
   const comment = fc.stringMatching(/^[a-z]{3,10}$/).map((text) => `C_${text}`);
-  fc.assert(
+  await fc.assert(
     fc.property(
       anySpec,
       fc.array(fc.tuple(fc.nat(), comment), { maxLength: 6 }),
@@ -244,7 +244,7 @@ t.test('variables', async (t) => {
   t.match(interpolate('${constructor}', {}), { fault: /not set/ });
   for (const bad of ['${', '${}', '${a b}', '${A', '${1}'])
     t.match(interpolate(bad, set), { fault: /is not a variable/ }, bad);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), (text) => {
       const result = interpolate(literal(text), {});
       return 'text' in result && result.text === text;
@@ -273,7 +273,7 @@ t.test('files of variables', async (t) => {
   });
   t.same(parseEnvFile('A=1\nnot this\n'), { line: 2, fault: 'is not NAME=value' });
   t.same(parseEnvFile('A="1\n'), { line: 1, fault: 'has a quote that is not closed' });
-  fc.assert(fc.property(fc.string({ unit: 'binary' }), (text) => parseEnvFile(text) !== undefined));
+  await fc.assert(fc.property(fc.string({ unit: 'binary' }), (text) => parseEnvFile(text) !== undefined));
 });
 
 t.test('an invalid file is a refusal like any other', async (t) => {

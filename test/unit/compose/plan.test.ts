@@ -26,7 +26,7 @@ const planFor = (spec: ClusterSpec, state: ClusterState, prune = true): Plan =>
   });
 
 t.test('what is exported and read again differs from its cluster in nothing', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(anySpec, (spec) => {
       const state = stateOf(spec);
       const { spec: exported, left } = specOf(state);
@@ -184,7 +184,7 @@ const perform = (plan: Plan, state: ClusterState): ClusterState =>
   stepsOf(plan, state.members[0]?.name ?? '').reduce(carryOut, state);
 
 t.test('the steps of any plan are allowed in their order and end at what was wanted', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const state = stateOf(is);
       const end = perform(planFor(wanted, state), state);
@@ -195,7 +195,7 @@ t.test('the steps of any plan are allowed in their order and end at what was wan
 });
 
 t.test('a run cut off after any step is finished by the next', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, fc.nat(30), ([is, wanted], cut) => {
       const state = stateOf(is);
       const half = stepsOf(planFor(wanted, state), '').slice(0, cut).reduce(carryOut, state);
@@ -209,7 +209,7 @@ t.test('a run cut off after any step is finished by the next', async () => {
 t.test('steps go into one transaction, unless they are too many for a request', async (t) => {
   const isChange = (step: Step): step is ChangeStep =>
     !['bootstrap', 'join', 'close api'].includes(step.kind);
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const steps = stepsOf(planFor(wanted, stateOf(is)), '').filter(isChange);
       const transactions = transactionsOf(steps);
@@ -229,7 +229,7 @@ t.test('steps go into one transaction, unless they are too many for a request', 
 });
 
 t.test('a route is added before the one it replaces goes', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const steps = stepsOf(planFor(wanted, stateOf(is)), '');
       const ids = new Set(steps.flatMap((step) => (step.kind === 'delete route' ? [step.id] : [])));
@@ -269,7 +269,7 @@ services:
 });
 
 t.test('without --prune a service that the file does not have is left alone, and said', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const plan = planFor(wanted, stateOf(is), false);
       const extra = is.services.some(({ name }) => !wanted.services.some((one) => one.name === name));
@@ -282,7 +282,7 @@ t.test('without --prune a service that the file does not have is left alone, and
 });
 
 t.test('a plan names each change once, counts them, and shows a control character to nobody', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([is, wanted]) => {
       const plan = planFor(wanted, stateOf(is));
       const text = renderPlan(plan, createStyle(false), 0);
@@ -396,7 +396,7 @@ t.test('names that are no key of the cluster are refused, not guessed', async (t
 });
 
 t.test('the past is taken back for what a change touched, and for nothing else', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(twoSpecs, ([then, now]) => {
       const past = stateOf(then);
       const present = stateOf(now);

@@ -14,7 +14,7 @@ const read = (typed: string, now: string) => {
 t.test('a local time agrees with Intl, and names the same second in every zone', async (t) => {
   const zones = ['Europe/Berlin', 'America/St_Johns', 'Asia/Kathmandu', 'Pacific/Kiritimati', 'UTC'];
   const seconds = fc.integer({ min: 1_700_000_000, max: 1_900_000_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...zones), seconds, (timeZone, second) => {
       process.env['TZ'] = timeZone;
       const first = second * 1_000;

@@ -100,7 +100,7 @@ t.test('secrets are taken out, by value and by shape', async (t) => {
     t.notMatch(clean, /hunter2|MC4CAQ|abcdefghijkl|0123456789012345|c2lnbmF0/);
   }
   t.equal(scrub('reconciler=firewall state=applied'), 'reconciler=firewall state=applied');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.stringMatching(/^[A-Za-z0-9_-]{43}$/),
       fc.string(),

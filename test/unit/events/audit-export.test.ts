@@ -143,7 +143,7 @@ t.test('a row of the CSV is read in one way, the one it is written in', async (t
     cell.map((text) => text.replaceAll('\n', ' ')),
     { minLength: CSV_COLUMNS.length, maxLength: CSV_COLUMNS.length },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(cells, fc.nat(), fc.constantFrom('', '"', ',', '","', '\n'), (all, at, piece) => {
       const record = all.at(-1) ?? '';
       const row = rows.write(all.slice(0, -1).join('\n'), record);

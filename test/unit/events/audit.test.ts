@@ -25,17 +25,17 @@ t.test('whatever is done to the lines is found, and the line is named', async (t
       const { faults } = verified(mutated);
       return faults.some(({ line }) => wanted.includes(line));
     };
-    fc.assert(
+    await fc.assert(
       fc.property(place, (at) => named(lines.toSpliced(at, 1), [at + 1, lines.length - 1])),
       { numRuns: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(place, place, (from, to) =>
         named(lines.toSpliced(to, 0, lines[from] ?? ''), [to + 1, to + 2]),
       ),
       { numRuns: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(place, place, (a, b) => {
         if (a === b) return true;
         const swapped = [...lines];
@@ -45,7 +45,7 @@ t.test('whatever is done to the lines is found, and the line is named', async (t
       }),
       { numRuns: 40 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(place, fc.nat(), fc.integer({ min: 32, max: 126 }), (at, where, code) => {
         const line = lines[at] ?? '';
         const i = where % line.length;
@@ -57,7 +57,7 @@ t.test('whatever is done to the lines is found, and the line is named', async (t
       }),
       { numRuns: 120 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: offset, max: lines.length - 1 }),
         (keep) => !verified(lines.slice(0, keep)).sound,
@@ -147,7 +147,7 @@ t.test('a forger who links everything anew is caught by what he cannot sign', as
       const lines = exported(log, filter, { seal });
       const inner = fc.integer({ min: 1, max: lines.length - (seal ? 3 : 2) });
       const sound = (mutated: readonly string[]): boolean => verified(relinked(mutated)).sound;
-      fc.assert(
+      await fc.assert(
         fc.property(inner, fc.nat(), fc.integer({ min: 32, max: 126 }), (at, where, code) => {
           const core = splitLink(lines[at] ?? '')?.core ?? '';
           const i = core.indexOf('"kind"') + (where % (core.length - core.indexOf('"kind"')));
@@ -166,7 +166,7 @@ t.test('a forger who links everything anew is caught by what he cannot sign', as
         }),
         { numRuns: 40 },
       );
-      fc.assert(
+      await fc.assert(
         fc.property(inner, (at) => {
           const line = lines[at] ?? '';
           const redundant = line.includes('"kind":"signature"');
@@ -174,7 +174,7 @@ t.test('a forger who links everything anew is caught by what he cannot sign', as
         }),
         { numRuns: 40 },
       );
-      fc.assert(
+      await fc.assert(
         fc.property(
           inner,
           (at) =>

@@ -33,7 +33,7 @@ t.test('the preimage assembled by hand is the canonical JSON of the whole', asyn
   const data = fc.dictionary(text, fc.jsonValue({ maxDepth: 4, stringUnit: 'binary' }), {
     noNullPrototype: true,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fields, data, (event, data) => {
       const whole = serialize({ ...event, data });
       return eventPreimage(event as unknown as HashedFields, canonicalJson(data)) === whole;
@@ -43,7 +43,7 @@ t.test('the preimage assembled by hand is the canonical JSON of the whole', asyn
 });
 
 t.test('canonical JSON does not depend on the order of keys and survives parsing', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue({ maxDepth: 5, stringUnit: 'binary' }), (value) => {
       const once = canonicalJson(value);
       return canonicalJson(JSON.parse(once)) === once && once === serialize(value);
@@ -62,7 +62,7 @@ t.test('the copy of a value is what parsing its canonical JSON gives', async (t)
     Object.assign(Object.create(null), { b: 1, a: 2 }),
     Object.fromEntries(Array.from({ length: 40 }, (_, n) => [`k${(n * 7) % 40}`, n])),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(anything, awkward), (value) => {
       const text = canonicalJson(value);
       const copy = parsedCopy(value);

@@ -49,7 +49,7 @@ function pair(t) {
   const id = branch.log.origin;
   /** As gossip does. Returns the refusal, or true. */
   function sync(member = branch, holder = hq) {
-    for (let isSearching = false; ; ) {
+    for (let isSearching = false; ;) {
       const { after, page } = member.copies.answer(holder.copies.marksOf(id, isSearching));
       isSearching = after === null;
       if (after === null) continue;

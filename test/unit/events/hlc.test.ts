@@ -26,7 +26,7 @@ t.test('ticks grow strictly whatever the wall clock and the peers do, and over r
       counter: fc.integer({ min: 0, max: 0xffff }),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const clock = setClock(1_000_000_000);
       let hlc = createHlc({}, { clock });
@@ -115,7 +115,7 @@ t.test('ids are unique, sorted and known by their prefix', async (t) => {
 
 t.test('a time as text is what Date makes of it', async () => {
   const anyTime = fc.oneof(fc.integer({ min: 0, max: 2 ** 42 }), fc.integer({ min: -8.64e15, max: 8.64e15 }));
-  fc.assert(
+  await fc.assert(
     fc.property(anyTime, fc.integer({ min: 0, max: 100_000_000 }), (ms, later) =>
       [ms, Math.min(ms + later, 8.64e15)].every((at) => isoTime(at) === new Date(at).toISOString()),
     ),

@@ -54,7 +54,7 @@ function definition(entries: readonly Uint8Array[]): Buffer {
 }
 
 t.test('in any steps, over any encoding, it is the tree the RFC defines', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 70 }),
       fc.array(fc.nat(70)),
@@ -83,7 +83,7 @@ t.test('a frontier that was damaged is not believed', async (t) => {
     t.equal(decodeFrontier(wrong), undefined, wrong);
   for (const [size, other] of ['03', '3e0', '+3', ' 3', '3 ', '0x3'].entries())
     t.equal(decodeFrontier(text.replace('3', other)), undefined, `size ${size}: ${other}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(text.length), fc.integer({ min: 0, max: 255 }), fc.nat(1), (at, code, taken) => {
       const other = text.slice(0, at) + String.fromCharCode(code) + text.slice(at + taken);
       const read = decodeFrontier(other);

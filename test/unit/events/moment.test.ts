@@ -64,7 +64,7 @@ t.test('a time that does not exist is none, whatever Date makes of it', async (t
 });
 
 t.test('a time is read as it is written', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 253_402_300_799_999 }), (ms) => {
       const span = spanOf(new Date(ms).toISOString(), NOW);
       return span?.first === ms && span.last === ms;

@@ -49,7 +49,7 @@ t.test('any split, repetition and order of delivery ends in the same log', async
   t.equal(events.length, 7);
   let file = 0;
   const piece = fc.tuple(fc.integer({ min: 0, max: 6 }), fc.integer({ min: 1, max: 7 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
       file += 1;
       const log = openHost({ path: join(directory, `two-${file}.db`), n: 2 });
@@ -91,7 +91,7 @@ t.test('any altered, moved or dropped event is refused and nothing is stored', a
     'signature',
     'seq',
   ] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(6), fc.constantFrom(...fields), fc.nat(6), (index, field, other) => {
       const altered = events.map((event) => ({ ...event }) as Record<string, unknown>);
       const [mine, theirs] = [altered[index], altered[other]];

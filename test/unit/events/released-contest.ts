@@ -1,6 +1,5 @@
 /** The contest of claims as version 1.7.0 decides it. Members of all versions must agree on which events count. */
 import type { PeerId } from '../../../events/brand.ts';
-import { groupBy } from '../../../events/group-by.ts';
 import { type Claim, type Fork, isConsented, type Limit, type Raise } from '../../../events/roles/claims.ts';
 import type { Outcome } from '../../../events/roles/contest.ts';
 
@@ -12,7 +11,7 @@ const ofKind = <K extends Claim['kind']>(claims: readonly Claim[], kind: K) =>
 export function decideAsReleased(claims: readonly Claim[]): Outcome {
   const first = contest(claims);
   // Hosts hold different events past a fork, so the roles among those must leave no trace.
-  const ends = groupBy(first.forks, ({ peer }) => peer);
+  const ends = Map.groupBy(first.forks, ({ peer }) => peer);
   const kept = claims.filter(
     ({ kind, origin, seq }) =>
       (kind !== 'limit' && kind !== 'raise') || !ends.get(origin)?.some(({ after }) => seq > after),
@@ -29,11 +28,11 @@ function contest(claims: readonly Claim[]): Outcome {
   );
   const vows = acceptances.filter(({ origin, limit }) => !contestable.has(`${origin} ${limit}`));
   const [forksOf, limitsOf, raisesOf] = [
-    groupBy(forks, ({ peer }) => peer),
-    groupBy(limits, ({ peer }) => peer),
-    groupBy(raises, ({ peer }) => peer),
+    Map.groupBy(forks, ({ peer }) => peer),
+    Map.groupBy(limits, ({ peer }) => peer),
+    Map.groupBy(raises, ({ peer }) => peer),
   ];
-  const [vowsOf, acceptancesOf] = [vows, acceptances].map((all) => groupBy(all, ({ origin }) => origin));
+  const [vowsOf, acceptancesOf] = [vows, acceptances].map((all) => Map.groupBy(all, ({ origin }) => origin));
   const counts = new Map<Contestant, boolean>();
 
   /** The undecided claims that would exclude this one. `excluded`: one does. `waiting`: one does unless an undecided raise counts. */

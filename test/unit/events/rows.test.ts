@@ -9,7 +9,7 @@ t.test('the checksum is the CRC-32 of position, time, hash, signature and body',
   const text = fc.string({ unit: 'binary', maxLength: 200 });
   const hex = fc.stringMatching(/^[0-9a-f]{64}$/);
   const signature = fc.option(fc.base64String({ minLength: 88, maxLength: 88 }), { nil: null });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.maxSafeNat(), hex, signature, text, (position, at, hash, sig, body) => {
       const row = rowOf({ position, hash, signature: sig } as AnyEvent, body, at);
       const whole = Buffer.from(`${position} ${at} ${hash} ${sig} ${body}`);

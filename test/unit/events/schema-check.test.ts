@@ -22,7 +22,7 @@ t.test('the quick look at an envelope lets through nothing that the schema refus
       address: fc.oneof(text, wrong),
     }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(envelope, (event) => {
       const given = event as unknown as AnyEvent;
       return draftFaults(given, true).length === draftFaults(given, false).length;

@@ -79,7 +79,7 @@ t.test('a note is read in one way, and no altered one is taken for what was sign
   const signatures = [signNote(text, 'log', author), cosign(text, 'witness', witness, 1_700_000_000_000)];
   const note = formatNote({ text, signatures });
   const [authorKey, witnessKey] = [keyOf(author.publicKey), keyOf(witness.publicKey)];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(note.length - 1), fc.integer({ min: 0, max: 255 }), fc.nat(1), (at, code, taken) => {
       const other = note.slice(0, at) + String.fromCharCode(code) + note.slice(at + taken);
       const read = parseNote(other);

@@ -187,7 +187,7 @@ t.test('a touched one fails, or both believe what the other said', async (t) => 
   const parties = [left, right].map((node) => localParty(depsOf(node, nowhere)));
   const licenses = [left, right].map((node) => node.license);
   let failed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...MESSAGES), fc.oneof(splice, replace, replay), (which, change) => {
       const { initiator, responder } = handshake((name, body) => (name === which ? change(body) : body));
       if (initiator?.ok !== true) failed += 1;

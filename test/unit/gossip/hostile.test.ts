@@ -34,7 +34,7 @@ const state = () => `${b.log.head} ${b.running.sessions.size} ${b.running.observ
 const before = state();
 
 t.test('arbitrary bytes get a status and change nothing', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(HANDSHAKE_PATH, GOSSIP_PATH),
       fc.uint8Array({ maxLength: 500 }),
@@ -49,7 +49,7 @@ t.test('arbitrary bytes get a status and change nothing', async (t) => {
 });
 
 t.test('arbitrary JSON gets a status and changes nothing', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.jsonValue({ maxDepth: 3 }),
       fc.constantFrom('hello', 'confirm', 'answer'),
@@ -73,7 +73,7 @@ t.test('recorded messages, spliced and mutated, change nothing', async (t) => {
     message: fc.nat(recorded.length - 1),
     path: fc.constantFrom(HANDSHAKE_PATH, GOSSIP_PATH),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(mutation, ({ at, length, bytes, message, path }) => {
       const body = recorded[message]?.body ?? new Uint8Array();
       const from = at % (body.length + 1);

@@ -117,7 +117,7 @@ t.test('the transcript covers every field, and where one ends', async (t) => {
       'version',
     ] as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(changedParty, fc.string({ minLength: 1 }), fc.boolean(), (field, text, first) => {
       const change = <P extends { from: ReturnType<typeof party> | HandshakeHello['from'] }>(
         message: P,

@@ -14,7 +14,7 @@ const header = { sessionId: 'ab'.repeat(16), counter: 7, time: 1_767_225_600_000
 const context: SealContext = { role: 'request', method: 'POST', path: '/v1/peer/gossip', inReplyTo: 0 };
 
 t.test('what is sealed opens to the same value, small or large', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const body = seal(key, header, context, { value });
       const plain = JSON.stringify({ value });
@@ -33,7 +33,7 @@ t.test('what is sealed opens to the same value, small or large', async (t) => {
 
 t.test('any changed byte, and any truncation, is refused', async () => {
   const body = seal(key, header, context, { kind: 'ping', n: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(body.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
       const changed = Uint8Array.from(body);
       changed[at] = (changed[at] ?? 0) ^ flip;
@@ -42,7 +42,7 @@ t.test('any changed byte, and any truncation, is refused', async () => {
     }),
     { numRuns },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(body.length - 1), (length) => {
       const short = body.subarray(0, length);
       const found = sealedHeader(short);
@@ -64,7 +64,7 @@ t.test('a body is bound to its method, path, role and the request it answers', a
 });
 
 t.test('arbitrary bytes never throw', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       const found = sealedHeader(bytes);
       return found === undefined || open(key, found, context, bytes) === undefined;
@@ -92,7 +92,7 @@ t.test('too large to send is refused here; too large to inflate is refused there
 });
 
 t.test('the replay window takes each counter once, as a plain set would', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 6_000 }), { maxLength: 300 }), (counters) => {
       const window = createReplayWindow();
       const seen = new Set<number>();

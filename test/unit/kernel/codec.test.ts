@@ -74,7 +74,7 @@ const choices = fc.oneof(
 );
 
 t.test('what is encoded is decoded', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(values, choices, (value, choice) => {
       const whole = { ...value, ...choice };
       return isDeepStrictEqual(decodeAttributes(schema, encode(schema, whole)), whole);
@@ -85,14 +85,14 @@ t.test('what is encoded is decoded', async (t) => {
 });
 
 t.test('any bytes decode without an exception or a read past their end', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       decodeAttributes(schema, Buffer.from(bytes));
       explainOffset(schema, Buffer.from(bytes), 0, bytes.length, bytes.length >> 1);
     }),
     { numRuns: 2000 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.nat(), fc.nat({ max: 255 }), (value, at, byte) => {
       const bytes = encode(schema, value);
       if (bytes.length > 0) bytes.writeUInt8(byte, at % bytes.length);

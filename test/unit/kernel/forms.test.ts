@@ -33,13 +33,13 @@ t.test('addresses: text to bytes and back, as RFC 5952 writes them', async (t) =
   t.equal(addressText(addressBytes('64:ff9b::1.2.3.4')), '64:ff9b::102:304');
   for (const text of ['', '10.1', 'host', 'fe80::1%eth0', '1.2.3.4.5'])
     t.throws(() => addressBytes(text), RangeError);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
       const text = addressText(bytes);
       return isIPv6(text) && addressBytes(text).equals(Buffer.from(bytes));
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.ipV6(), fc.integer({ min: 0, max: 65_535 }), (address, port) => {
       const decoded = decodeSockaddr(encodeSockaddr(address, port));
       return decoded?.port === port && decoded.address === addressText(addressBytes(address));

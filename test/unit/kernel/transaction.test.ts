@@ -134,7 +134,7 @@ t.test('elements: the fast writer and the schema agree, whatever the lengths', a
     keyLength: fc.constantFrom(1, 2, 4, 8, 16, 32),
     dataLength: fc.constantFrom(undefined, 2, 4, 16),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       layouts,
       fc.array(fc.uint8Array({ minLength: 48, maxLength: 48 }), { maxLength: 20 }),

@@ -20,7 +20,7 @@ const span = (after: Partial<Counters>): Span => [ZERO, { ...ZERO, ms: 1_000, ..
 
 t.test('a rate leaves out the first third, whatever happened in it', async (t) => {
   const rate = fc.integer({ min: 1, max: 999 });
-  t.doesNotThrow(() =>
+  await t.resolves(
     fc.assert(
       fc.property(rate, fc.nat(5_000), fc.integer({ min: 1, max: 30 }), (steady, start, seconds) => {
         const warmMs = (seconds * 1_000) / 3;

@@ -208,7 +208,7 @@ const arrival = (events: readonly AnyEvent[]): fc.Arbitrary<readonly AnyEvent[]>
 const picture = (fold: Fold): string => JSON.stringify(atOnce(stateOf(fold, peer(1))));
 
 t.test('any order of arrival, with duplicates, gives the same views and the same digest', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       histories
         .filter((events) => events.length > 0)
@@ -225,7 +225,7 @@ t.test('any order of arrival, with duplicates, gives the same views and the same
 });
 
 t.test('a digest asked for on the way changes nothing', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (events) => {
       const watched = new Fold();
       for (const event of events) {
@@ -241,7 +241,7 @@ t.test('a digest asked for on the way changes nothing', async (t) => {
 });
 
 t.test('a snapshot and the rest equal the whole', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(histories, fc.double({ min: 0, max: 1, noNaN: true }), (events, share) => {
       const cut = Math.floor(events.length * share);
       const restored = Fold.decode(foldOf(events.slice(0, cut)).encode());

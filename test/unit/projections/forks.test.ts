@@ -86,7 +86,7 @@ const shuffled = (events: readonly AnyEvent[]) =>
 t.test(
   'hosts that hold different histories of one origin believe the same, in any order of arrival',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         lives.chain(({ a, b }) => fc.tuple(fc.constant(a), shuffled(a), shuffled(b))),
         ([ordered, a, b]) => {
@@ -101,7 +101,7 @@ t.test(
 );
 
 t.test('and a snapshot taken anywhere on the way changes nothing', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       lives.chain(({ a }) => fc.tuple(fc.constant(a), shuffled(a), fc.nat({ max: a.length }))),
       ([ordered, arrived, cut]) => {

@@ -32,7 +32,7 @@ function answersOf(fold: Fold) {
 t.test(
   'no answer changes while a transaction is folded ahead, and the result is that of a plain fold',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 12, maxLength: 20 }), (steps) => {
         const history = new History();
         for (const n of [1, 2]) history.service(peer(1), n, peer(1), peer(2));

@@ -115,7 +115,7 @@ t.test('whatever liars write under whatever clock, in any order, the keys stay',
       fc.nat({ max: events.length }),
     );
   });
-  fc.assert(
+  await fc.assert(
     fc.property(told, ([events, arrived, cut]) => {
       const fold = Fold.decode(foldOf(arrived.slice(0, cut)).encode());
       for (const event of arrived.slice(cut)) fold.apply(event);

@@ -70,7 +70,7 @@ t.test('in any order and over a snapshot, the latest issued of the trusted is in
     fc.record({ day: fc.integer({ min: 10, max: 28 }), trusted: fc.boolean(), by: fc.constantFrom(1, 2) }),
     { minLength: 1, maxLength: 8, selector: ({ day }) => day },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       issued.chain((all) =>
         fc.tuple(fc.constant(all), fc.shuffledSubarray(all, { minLength: all.length }), fc.nat(all.length)),

@@ -88,7 +88,7 @@ t.test('a host that holds no numbers computes those of 1.10', async (t) => {
     .tuple(fc.nat(1_000_000), fc.integer({ min: 1, max: 16_000 }))
     .map(([first, count]) => Array.from({ length: count }, (_, n) => id('svc', first + count - n)));
   const check = (all: string[]) => t.ok([...assignNumbers(all)].join() === [...releasedNumbers(all)].join());
-  fc.assert(fc.property(ids, check), { numRuns: 8 });
+  await fc.assert(fc.property(ids, check), { numRuns: 8 });
 });
 
 t.test('a number stays with its owner through joins, removals and restarts', async (t) => {

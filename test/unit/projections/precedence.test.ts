@@ -56,7 +56,7 @@ const inside = (address: string, cidr: Cidr | null): boolean => {
 };
 
 t.test('class maps carry what a naive matcher, written from SPEC section 10, says', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(route, { minLength: 1, maxLength: 40 }),
       fc.array(packet, { minLength: 1, maxLength: 30 }),
@@ -118,7 +118,7 @@ t.test('the comparator is a total order', async (t) => {
     created_hlc: hlcAt(spec.created) as Hlc,
     key: `${spec.service}` as RouteKey,
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(ranked, ranked, ranked, (a, b, c) => {
       const antisymmetric = Math.sign(compareRoutes(a, b)) === -Math.sign(compareRoutes(b, a)) + 0;
       const transitive = !(compareRoutes(a, b) <= 0 && compareRoutes(b, c) <= 0) || compareRoutes(a, c) <= 0;

@@ -35,7 +35,7 @@ t.test(
         const first = base + offset - ((base + offset) % 2 ** (32 - length));
         return `${[24, 16, 8, 0].map((shift) => (first >>> shift) & 255).join('.')}/${length}`;
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(network), fc.constantFrom(null, '10.1.0.0/24'), (networks, source_cidr) => {
         const narrow = networks.filter((one) => Number(one.split('/')[1]) > 12);
         const wanted = POOLS.filter((pool) => narrow.some((one) => overlaps(one, pool)));

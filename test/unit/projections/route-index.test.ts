@@ -43,7 +43,7 @@ function assertDerived({ captured, exits }: HostRoutes, views: Views): void {
 }
 
 t.test('change by change the same as from nothing, whatever the order of arrival', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(routeHistories, (batches) => {
       const { log, projections } = start();
       const { routes, services } = projections.views;
@@ -85,7 +85,7 @@ function fill(history: History, services: readonly number[]): History {
 
 t.test('changes between two steps are part of the result', async (t) => {
   const many = fill(new History(), [2, 3, 4]).events;
-  fc.assert(
+  await fc.assert(
     fc.property(routeHistories, (batches) => {
       const { log, projections } = start();
       log.append(many);

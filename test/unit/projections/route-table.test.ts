@@ -24,7 +24,7 @@ t.test('every version keeps its rows, and the pairs lead from any version to any
     step: fc.constantFrom(1, 1, 7),
     adds: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { minLength: 8 }), (runs) => {
       const editor = new RouteTableEditor<Spared>();
       const model = new Set<Spared>();
@@ -65,7 +65,7 @@ t.test('one change among 20,000 routes is found in one block', async (t) => {
 
 t.test('IPv6 addresses in hex, wherever their zeros are', async (t) => {
   const groups = fc.array(fc.constantFrom('0000', '0000', '000a', 'fd71'), { minLength: 8, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       groups,
       (all) => addressHex(`${addressText(Buffer.from(all.join(''), 'hex'))}/128`) === all.join(''),

@@ -33,7 +33,7 @@ t.test('whatever is folded between the turns', async (t) => {
   const service = base.service(peer(1), 1, peer(1), peer(2));
   for (let n = 1; n <= ROUTES; n += 1)
     base.route(peer(1), n, service, null, `10.${n >> 8}.${n & 255}.0/24` as never);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 20 }), (chosen) => {
       // A delete of what never was changes nothing that can be seen; this does, or one before it has.
       const steps = [...chosen, { what: 'update', route: 1, after: 1 }];

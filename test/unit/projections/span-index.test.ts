@@ -23,7 +23,7 @@ t.test('the index finds the spans that a comparison of all finds, in their order
     const due = spans.filter((one) => distance(one, asked) <= slack);
     return found.length === due.length && found.every((one, at) => one === due[at]);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 /** Rome is cut off once a day. Paris reaches it through the hub. */

@@ -166,7 +166,7 @@ t.test('a host that joined later reads no more than the first host', async (t) =
     [far, 2],
     [other, 3],
   ] as const)
-    for (let seq = 1; seq <= (source.versionVector()[source.origin] ?? 0); ) {
+    for (let seq = 1; seq <= (source.versionVector()[source.origin] ?? 0);) {
       const events = source.range(source.origin, seq, 2_000);
       atOnce(late.receiving(source.origin, keyOf(n), events));
       seq += events.length;

@@ -42,7 +42,7 @@ const understands = (sender: Keyring, receiver: Keyring): boolean =>
   );
 
 t.test("both ends have each other's key, whatever the time and however their clocks started", async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: -REKEY, max: REKEY }),
       // How much later the other end learns of the session: its keys change so much later too.
@@ -71,7 +71,7 @@ t.test("both ends have each other's key, whatever the time and however their clo
 });
 
 t.test('a key that was left is never sent under again, however sessions come and go', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(
         fc.record({
@@ -161,7 +161,7 @@ t.test('a session that is retired leaves no key behind', async (t) => {
 t.test(
   'while nothing is due and nothing has come a look answers that nothing changed, and the change is not late',
   async (t) => {
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(
           fc.record({

@@ -79,7 +79,7 @@ export interface TunnelRecord {
 /** Throws for a record that is cut short or has bits nobody defined. */
 export function decodeRecords(text: Buffer): readonly TunnelRecord[] {
   const records: TunnelRecord[] = [];
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const length = text.readUInt16LE(at);
     const flags = text.readUInt8(at + 2);
     if ((flags & ~1) !== 0 || text[at + 3] !== 0) throw new RangeError(`flags ${flags} at ${at}`);

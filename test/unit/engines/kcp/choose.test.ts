@@ -46,7 +46,7 @@ function live(life: readonly (readonly [PathMeasure, number])[]) {
 }
 
 t.test('whatever happens', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (life) => {
       for (const { measure, before, choice, now } of live(life)) {
         const changed = before !== undefined && before.transport !== choice.transport;
@@ -74,7 +74,7 @@ t.test('between the bounds nothing changes, whatever it is', async () => {
     loss: fc.double({ min: LEAVE_LOSS, max: ENTER_LOSS, noNaN: true, minExcluded: true, maxExcluded: true }),
     roundTripMs: fc.double({ min: LEAVE_ROUND_TRIP_MS, max: 400, noNaN: true, minExcluded: true }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(between, fc.constantFrom<Choice['transport']>('tcp', 'kcp'), (measure, transport) => {
       const last: Choice = { transport, reason: 'x', since: 0 };
       const measured: PathMeasure = { state: 'up', lossSamples: LEAST_SAMPLES, ...measure };
@@ -84,7 +84,7 @@ t.test('between the bounds nothing changes, whatever it is', async () => {
 });
 
 t.test('more loss never turns to TCP what less loss left to KCP', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(path, fc.double({ min: 0, max: 0.5, noNaN: true }), (measure, more) => {
       const last: Choice = { transport: 'tcp', reason: 'x', since: 0 };
       const now = 10 * DWELL_MS;
