@@ -14,6 +14,7 @@ import { dryRunOf } from './dry-run.ts';
 import { requireBelonging, revokedCredential } from './gate.ts';
 import { mayGrant, requiringOneOwner } from './network-owner.ts';
 import { explained } from './reason.ts';
+import { requireUpgradedMembers } from './release-gate.ts';
 import { restating } from './restate.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
 import { siteRecords } from './sites/records.ts';
@@ -121,6 +122,7 @@ export function createExecutor(deps: {
       const records = yield* siteRecords(views, localPeer, events);
       const transaction = explained(views, localPeer, written.concat(records), request.reason);
       yield* checkRights(events);
+      requireUpgradedMembers(views, transaction);
       if (events.some(mayGrant))
         yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
       if (request.dryRun) throw yield* dryRunOf(views, events.concat(records));
