@@ -46,3 +46,6 @@ export const HlcField = Type.String({ pattern: '^[0-9a-f]{12}\\.[0-9a-f]{4}$' })
 export const PortField = Type.Integer({ minimum: 1, maximum: 65_535 });
 /** SHA-256 of an event, hex. */
 export const HashField = Type.String({ pattern: '^[0-9a-f]{64}$' });
+
+/** The key of a record. The pattern is part of released schemas, so it must not follow the library's default. */
+export const RecordKeyField = Type.String({ pattern: '^.*$' });

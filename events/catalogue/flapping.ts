@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { RecordKeyField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
 const Entities = Type.Array(Type.String({ maxLength: 200 }), { minItems: 1 });
@@ -14,7 +15,7 @@ export const FlappingSummarised = Type.Object(
         {
           type: Type.String({ maxLength: 64 }),
           entities: Entities,
-          data: Type.Record(Type.String(), Type.Unknown()),
+          data: Type.Record(RecordKeyField, Type.Unknown()),
         },
         strict,
       ),

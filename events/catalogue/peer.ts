@@ -11,6 +11,7 @@ import {
   PeerIdField,
   PortField,
   PublicKeyField,
+  RecordKeyField,
   UplinkField,
 } from './fields.ts';
 
@@ -105,7 +106,7 @@ export const PeerUplinksSet = Type.Object(
 export const PeerUplinksAnnounced = Type.Object(
   {
     uplink_addresses: Type.Record(
-      Type.String(),
+      RecordKeyField,
       Type.Array(Type.String({ maxLength: 45 }), { maxItems: MOST_UPLINK_ADDRESSES }),
       { maxProperties: MOST_UPLINKS },
     ),

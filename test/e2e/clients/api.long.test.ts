@@ -116,7 +116,11 @@ t.test('PyYAML reads what a YAML 1.2 parser reads', async (t) => {
     unit: fc.constantFrom(...'019:._-+eExbo ,~=<nNy#?\t\n\u0085\u00a0\u2029'),
     maxLength: 5,
   });
-  const values = [1e-7, 1e21, ...fc.sample(text, { numRuns: 5_000, seed: 1 }).map((one) => ({ [one]: one }))];
+  const values = [
+    1e-7,
+    1e21,
+    ...(await fc.sample(text, { numRuns: 5_000, seed: 1 })).map((one) => ({ [one]: one })),
+  ];
   t.strictSame(await byPython(toYaml(values)), values);
   t.strictSame(parse(toYaml(values)), values);
 });

@@ -76,7 +76,7 @@ preferences: { output_format: table, timeout: 2s }
       .map(([at, text]) => whole.slice(0, at) + text + whole.slice(at)),
   );
   const path = join(directory, 'config.yaml');
-  for (const text of fc.sample(damaged, { numRuns: runs, seed: 7 })) {
+  for (const text of await fc.sample(damaged, { numRuns: runs, seed: 7 })) {
     writeFileSync(path, text, { mode: 0o600 });
     const outcome = await shell(`arctic peers list --config ${path}`);
     refused(t, JSON.stringify(text), outcome, [EXIT.configuration, EXIT.connection]);
@@ -99,7 +99,10 @@ t.test('any words behind arctic', async (t) => {
   // What would do something to this host, or asks a terminal, is not typed at random.
   const harmless = (words: readonly string[]): boolean =>
     !words.some((one) => /^(agent|setup|restore|backup|debug|doctor|install|log)$/.test(one));
-  const lines = fc.sample(fc.array(word, { maxLength: 6 }).filter(harmless), { numRuns: runs, seed: 11 });
+  const lines = await fc.sample(fc.array(word, { maxLength: 6 }).filter(harmless), {
+    numRuns: runs,
+    seed: 11,
+  });
   for (const words of lines) {
     const line = `arctic ${words.map(quoted).join(' ')}`;
     const outcome = await shell(line, { ARCTIC_URL: 'http://127.0.0.1:9' });

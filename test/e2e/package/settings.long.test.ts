@@ -20,7 +20,7 @@ t.test('a unit gets the values that the command line reads and writes', { timeou
       t.strictSame(values, found, `systemd ${version}: ${file.toString('hex')}`);
     };
     for (const [text, values] of CASES) await agrees(Buffer.from(text, 'latin1'), values);
-    for (const [file, A] of fc.sample(fc.tuple(anyFile, anyValue), 300)) {
+    for (const [file, A] of await fc.sample(fc.tuple(anyFile, anyValue), 300)) {
       const { values } = parseEnvironmentFile(file, () => version);
       await agrees(file, values);
       const merged = mergeEnvironment(file, { A }, () => version);

@@ -133,7 +133,7 @@ t.test('real packets follow the order of evaluation', async (t) => {
     fc.array(route6, { minLength: 5, maxLength: 25 }),
   );
   let asked = 0;
-  for (const [four, six] of fc.sample(specs, 6)) {
+  for (const [four, six] of await fc.sample(specs, 6)) {
     const routes = [...four, ...six];
     await pass(desiredOf(routes));
     const views = routeViews(routes);

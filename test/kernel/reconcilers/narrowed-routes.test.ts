@@ -273,9 +273,9 @@ for (const seed of SEEDS)
       for (let round = 0; round < ROUNDS; round += 1) {
         const sample = <Value>(of: fc.Arbitrary<Value>, numRuns: number) =>
           fc.sample(fc.noBias(of), { seed: seed * 100 + round, numRuns });
-        for (const one of sample(anyChange, CHANGES)) change(host, one);
+        for (const one of await sample(anyChange, CHANGES)) change(host, one);
         if (round % 3 === 1)
-          host.state.networks = sample(anyNetwork(6, 7, 9), 2).map((cidr, at) => ({
+          host.state.networks = (await sample(anyNetwork(6, 7, 9), 2)).map((cidr, at) => ({
             interface: 'lan1',
             address: '',
             cidr: network(at === 0, 'dests', cidr),
@@ -285,7 +285,7 @@ for (const seed of SEEDS)
         const wanted = host.parts();
         const tunnels = marksOfServices(wanted);
         // The TCP engine takes a connection by its SYN, which is no later fragment.
-        const packets = sample(anyPacket, PACKETS)
+        const packets = (await sample(anyPacket, PACKETS))
           .map((one, at) => prepare(host, one, 200 + round * PACKETS + at))
           .filter(({ kind, isTcp }) => kind !== 'later fragment' || !isTcp);
         // A SYN keeps its mark only if the engine listens, and can leave only if it does not.
@@ -371,13 +371,13 @@ for (const seed of SEEDS)
         t.equal(await lab.ask(lab.client, ends.client, ends.server), 'direct');
       const sample = <Value>(of: fc.Arbitrary<Value>, numRuns: number, round: number) =>
         fc.sample(fc.noBias(of), { seed: seed * 100 + round, numRuns });
-      host.state.networks = sample(anyNetwork(6, 7), 2, 99).map((cidr, at) => ({
+      host.state.networks = (await sample(anyNetwork(6, 7), 2, 99)).map((cidr, at) => ({
         interface: 'lan1',
         address: '',
         cidr: network(at === 0, 'dests', cidr),
         leads_to: [],
       }));
-      const flows = sample(anyPacket, PACKETS, 98).map(({ v6, source, dest, protocol, port }) => ({
+      const flows = (await sample(anyPacket, PACKETS, 98)).map(({ v6, source, dest, protocol, port }) => ({
         source: addressIn(v6, 'sources', source),
         dest: addressIn(v6, 'dests', dest),
         protocol,
@@ -400,7 +400,7 @@ for (const seed of SEEDS)
       let before = await fatesIn(t, host, flows, 200);
       for (const [round, other] of others.entries()) {
         const earlier = routingOf(views);
-        for (const one of sample(anyChange, round === 0 ? 2 * CHANGES : 4, round)) change(host, one);
+        for (const one of await sample(anyChange, round === 0 ? 2 * CHANGES : 4, round)) change(host, one);
         other();
         const after = await fatesIn(t, host, flows, 200 + (round + 1) * PACKETS);
         const effect = atOnce(

@@ -247,7 +247,7 @@ async function play(t: Test, owned: boolean, count: number): Promise<void> {
   t.teardown(() => netns.remove());
   await netns.exec('ip', 'link', 'add', 'lan0', 'type', 'veth', 'peer', 'name', 'lan1');
   await netns.exec('ip', 'link', 'set', 'lan0', 'up');
-  const sequences = fc.sample(fc.array(step, { minLength: 4, maxLength: 14 }), count);
+  const sequences = await fc.sample(fc.array(step, { minLength: 4, maxLength: 14 }), count);
   for (const [index, steps] of sequences.entries()) {
     const history = new History();
     history.member(1);

@@ -109,8 +109,10 @@ t.test('bytes of strangers are bounded, each and together; a member goes on', as
     );
     open.push({ payload, result });
   };
-  for (let i = 0; i < 20; i += 1) send('/x', '192.0.2.1', MIB - 10);
-  for (let i = 0; i < 100; i += 1) send('/x', `198.51.100.${i}`, MIB - 10);
+  for (let i = 0; i < 120; i += 1) {
+    send('/x', i < 20 ? '192.0.2.1' : `198.51.100.${i}`, MIB - 10);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
   send('/x', '203.0.113.9', 4_096);
   send('/member', '203.0.113.9', 2 * MIB);
   await new Promise((resolve) => setTimeout(resolve, 50));

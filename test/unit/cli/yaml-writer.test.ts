@@ -26,6 +26,6 @@ t.test('large data is written as the library writes it', async (t) => {
       tie('tree'),
     ),
   }));
-  const trees = fc.sample(tree, { numRuns: 300, seed: 1 });
+  const trees = await fc.sample(tree, { numRuns: 300, seed: 1 });
   t.same(trees.map(largeToYaml), trees.map(toYaml));
 });

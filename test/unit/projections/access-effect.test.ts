@@ -102,7 +102,7 @@ for (const seed of seeds('1-3'))
       ),
     );
     const [faults, seen] = [[], new Set()];
-    for (const drawn of fc.sample(step, { seed, numRuns: 20 })) {
+    for (const drawn of await fc.sample(step, { seed, numRuns: 20 })) {
       const [before, was] = [routingOf(views), flows.map(fateOf)];
       play(drawn);
       const effect = atOnce(effectOf(before, routingOf(views), new Map(), UNLIMITED));

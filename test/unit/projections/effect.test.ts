@@ -316,7 +316,7 @@ for (const seed of seeds('1-2'))
     ).entries())
       cluster.service(n + 1, from, to, (n + seed) % 2 ? 'reject' : 'direct');
     const networks = new Map(
-      sample(anyPlace, HOSTS.length, 99).map((place, at) => [
+      (await sample(anyPlace, HOSTS.length, 99)).map((place, at) => [
         peer(at + 1),
         [
           {
@@ -360,7 +360,7 @@ for (const seed of seeds('1-2'))
       return hops.join(' ');
     }
 
-    const flows = sample(anyFlow, 200, 98).flatMap(({ v6, source, dest, ...flow }) =>
+    const flows = (await sample(anyFlow, 200, 98)).flatMap(({ v6, source, dest, ...flow }) =>
       [...hosts.keys()].map((entry) => ({
         ...flow,
         entry,
@@ -371,9 +371,9 @@ for (const seed of seeds('1-2'))
     let [appended, differing] = [0, 0];
     let before = flows.map(() => '');
     for (let round = 0; round < 10; round += 1) {
+      const drawn = await sample(anyChange, round === 0 ? 30 : 1 + (round % 4) * 2, round);
       const changes = () => {
-        for (const one of sample(anyChange, round === 0 ? 30 : 1 + (round % 4) * 2, round))
-          change(cluster, one);
+        for (const one of drawn) change(cluster, one);
         if (round === 7) cluster.removePeer(4);
       };
       const effect = cluster.effect(changes, networks, UNLIMITED);
