@@ -155,12 +155,13 @@ const TABLE = {
   on_failure: {
     kind: 'choice',
     choices: ['direct', 'reject'],
-    default: 'direct',
+    // Of a new service. A stored service without the field has 'direct' (`failureActionOf`).
+    default: 'reject',
     flag: 'on-failure',
     placeholder: 'ACTION',
     key: 'on_failure',
     title: 'On Failure',
-    help: "What happens to traffic while the entry is stopped or no exit is reachable: 'direct' (bypassed, NOT encrypted) or 'reject' (blocked).",
+    help: "What happens to traffic while the entry is stopped or no exit is reachable: 'reject' (blocked; the default for a new service) or 'direct' (bypassed, NOT encrypted).",
   },
   locked: {
     kind: 'boolean',

@@ -166,7 +166,7 @@ export const add: Run = async (context, input) => {
   await context.output.either(
     answer,
     () =>
-      `${routes.length > 1 ? 'Routes' : 'Route'} ${answer.route_ids.join(', ')} added to service ${input.requiredText('service')}.\n`,
+      `${answer.route_ids.length > 1 ? 'Routes' : 'Route'} ${answer.route_ids.join(', ')} added to service ${input.requiredText('service')}.\n`,
   );
   for (const note of await routeNotes(client, service, answer.route_ids)) context.terminal.note(note);
   if (input.text('dest-site')) await noteShortcutByHand(context, client, service);

@@ -195,11 +195,12 @@ async function noteFailureAction(
   client: Client,
   body: Record<string, unknown>,
   row: Service,
+  isNew = false,
 ): Promise<void> {
   if (row.on_failure !== 'reject') return;
-  if (body['on_failure'] === 'reject' || body['use_standby'] === false)
+  if (isNew || body['on_failure'] === 'reject' || body['use_standby'] === false)
     for (const note of await oppositeNotes(client, row)) terminal.note(note);
-  if (body['on_failure'] !== undefined) return;
+  if (isNew || body['on_failure'] !== undefined) return;
   if (body['use_standby'] === false)
     terminal.note(
       "Note: --no-standby also sets on_failure to 'reject', because bypassed traffic could otherwise use a standby uplink.",
@@ -216,7 +217,7 @@ export const create: Run = async (context, input) => {
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const row = await client.post(change.path, change);
   if (input.text('name') !== undefined) await noteLookalike(context, client, row);
-  await noteFailureAction(context, client, body, row);
+  await noteFailureAction(context, client, body, row, true);
   await showChanged(context, client, row);
   return EXIT.success;
 };

@@ -280,9 +280,7 @@ export const setup: Run = async (outer, input) => {
       ? null
       : site?.kind === 'one-way'
         ? oneWayService(world, around, plan, hub?.gateway_ids ?? [])
-        : await withWayBack(chooser, (asker) =>
-            askService({ ...world, asker }, around, plan, world.asker !== undefined),
-          );
+        : await withWayBack(chooser, (asker) => askService({ ...world, asker }, around, plan));
   const found =
     connected ?? (await interruptibly(context, () => findOutcome(work, client, around, { wanted, kept })));
   const outcome = await withFirewall(work, world, plan, client, found);

@@ -194,9 +194,10 @@ function servicesData({ services, sites = [] }: ClusterSpec) {
   );
 }
 
-/** A link has defaults of its own, so the file must state these settings even where they have the usual ones. */
+/** The file states these settings even at their defaults: a link has defaults of its own, and an omitted `on_failure` stays as it is. */
 const isStated = (field: string, link: Link | undefined): boolean =>
   field === 'transport_type' ||
+  field === 'on_failure' ||
   (link !== undefined &&
     field in linkDefaults(link) &&
     (field !== 'fallback_peers' || link.exits.length + link.relays.length > 1));

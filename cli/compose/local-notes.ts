@@ -31,7 +31,7 @@ export function noteDirectIpv6(context: Context, plan: Plan, services: readonly 
   for (const service of touchedRoutes(plan)) {
     const wide = service.routes.find(takesAllIpv4);
     if (wide === undefined) continue;
-    const own = services.filter(({ source_peer }) => source_peer === service.source_peer);
+    const own = [service, ...services.filter(({ source_peer }) => source_peer === service.source_peer)];
     const field = wide.source_cidr === null ? 'dest_cidr: ::/0' : 'source_cidr: IPV6_NETWORK';
     for (const note of ipv6Notes(service.name, withMatches(plan, own), `add a route with '${field}'`))
       context.terminal.note(note);

@@ -131,7 +131,8 @@ const changedField = ({ label, before, after }: FieldChange): Line => [
 function newService(service: ServiceSpec): readonly Line[] {
   const rows = SERVICE_FIELDS.flatMap(({ field, label, setting }): readonly (readonly [string, Value])[] => {
     const value = service[field];
-    const silent = field === 'name' || (field !== 'transport_type' && isDefault(setting, value));
+    const silent =
+      field === 'name' || (!['transport_type', 'on_failure'].includes(field) && isDefault(setting, value));
     return silent ? [] : [[label, value]];
   });
   return [...aligned('+', rows), ...cutRoutes(service.routes.map((route) => ['+', addedRoute(route)]))];

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Effect } from '../../events/effect.ts';
 import { EXIT } from '../../events/errors.ts';
+import { hasIpv6Twin, ipv6Twins } from '../../events/net/ipv6-twin.ts';
 import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
 import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
@@ -174,7 +175,12 @@ export function planChanges(request: PlanRequest): Plan {
   const kept = new Set([...matched.values()].map(({ id }) => id));
   const extra = current.filter(({ id }) => !kept.has(id));
   const removed = extra.filter(removable);
-  const serviceChanges = services.flatMap((service) => planService(service, matched.get(service)));
+  const serviceChanges = services.flatMap((service) =>
+    planService(
+      request.isPast ? service : withIpv6(service, matched.get(service), services),
+      matched.get(service),
+    ),
+  );
   requireNamedSites(serviceChanges, sites);
   const access = planAccess(request.access, state.access ?? [], sites);
   return {
@@ -338,14 +344,33 @@ const placeOf = (service: ServiceSpec): string =>
     service.target_peer,
     service.interface_ipv4,
     service.interface_ipv6,
-    service.routes.map(trafficOf).sort(),
+    [...service.routes, ...ipv6Twins(service.routes, service.routes)].map(trafficOf).sort(),
   ]);
+
+/** A new route to all of IPv4 gets its IPv6 twin, and an existing one keeps the twin that it has. */
+function withIpv6(
+  wanted: WantedService,
+  before: ServiceState | undefined,
+  all: readonly WantedService[],
+): WantedService {
+  if (!wanted.routes.some(hasIpv6Twin)) return wanted;
+  const listed = all.flatMap(({ source_peer, routes }) => (source_peer === wanted.source_peer ? routes : []));
+  const present = new Set(before?.routes.map(trafficOf));
+  const takesBoth = (route: RouteSpec): boolean =>
+    !present.has(trafficOf(route)) || ipv6Twins([route], before?.routes ?? []).length === 0;
+  const twins = ipv6Twins(wanted.routes.filter(takesBoth), listed);
+  return { ...wanted, routes: [...wanted.routes, ...twins] };
+}
 
 function planService(wanted: WantedService, before: ServiceState | undefined): readonly Change[] {
   if (before === undefined) return [{ kind: 'service', action: 'add', name: wanted.name, service: wanted }];
   // A past state always says whether the service was locked.
   const keepsLock = before.locked && wanted.id === undefined && !wanted.unlocks;
-  const service = keepsLock ? { ...wanted, locked: true } : wanted;
+  const service = {
+    ...wanted,
+    ...(keepsLock && { locked: true }),
+    ...(wanted.keepsFailureAction && { on_failure: before.on_failure }),
+  };
   const fields = SERVICE_FIELDS.flatMap(({ field, label }): readonly FieldChange<ServiceField>[] =>
     JSON.stringify(before[field]) === JSON.stringify(service[field])
       ? []

@@ -4,7 +4,7 @@ import { checkChoice, destinationOf, isNarrowed } from '../../events/net/route-c
 import { canonicalUplink, type Declared, faultOfUplinks } from '../../events/net/uplinks.ts';
 import { PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { addedOfRoute, DEFAULT_PRIORITY } from '../../events/route-settings.ts';
-import { failureActionOf, peersIn } from '../../events/service-settings.ts';
+import { peersIn } from '../../events/service-settings.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import { didYouMean } from '../../events/text/suggest.ts';
 import { hasSite } from '../text/route-sides.ts';
@@ -183,7 +183,7 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   if (service.complete && lacksInterface && service.routes.length === 0)
     refuse(name.at, `service '${name.value}' carries nothing: it needs an enabled interface or a route`);
   const { use_standby, on_failure } = service;
-  if (!use_standby.value && on_failure.value === 'direct' && on_failure.at !== service.at)
+  if (!use_standby.value && on_failure.value === 'direct')
     refuse(
       on_failure.at,
       "on_failure cannot be 'direct' with 'use_standby: false', because bypassed traffic could take a standby uplink unencrypted; write 'reject', or remove one of the two keys",
@@ -191,7 +191,7 @@ function checkSettings(service: ParsedService, refuse: Refuse): ServiceSpec {
   const settings = settingsFrom(({ field }) => service[field].value);
   return {
     ...settings,
-    on_failure: failureActionOf(settings),
+    ...(on_failure.at === service.at && use_standby.value && { keepsFailureAction: true }),
     ...(!service.locked.value && service.locked.at !== service.at && { unlocks: true }),
     ...(service.narrowed && { narrowed: true }),
     interface_ipv4: ipv4,

@@ -83,6 +83,8 @@ export interface ServiceSpec extends ServiceSettings {
   readonly routes: readonly RouteSpec[];
   /** The file says `locked: false`. Without the key a lock stays. */
   readonly unlocks?: true;
+  /** The file has no `on_failure`. An existing service keeps its own. */
+  readonly keepsFailureAction?: true;
   /** It connects a branch and the hub, without a route to the whole far side. */
   readonly narrowed?: true;
 }

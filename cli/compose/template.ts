@@ -29,6 +29,7 @@ services:
     source_peer: london
     target_peer: paris
     transport_type: tcp # or kcp, or auto, which chooses based on the link
+    # on_failure: direct        # bypass Arctic, NOT encrypted, in an outage; a new service has reject
     # keep_source: true         # servers see the client's address; needs client_networks on the source peer
     # interface:
     #   enabled: true
@@ -36,7 +37,7 @@ services:
     # qos:
     #   bandwidth_limit_mbps: 100   # each direction; 0 is unlimited
     #   class: low                  # or normal or high: the share of a saturated link
-    # use_standby: false            # never use a standby uplink; implies on_failure: reject
+    # use_standby: false            # never use a standby uplink; needs on_failure: reject
     routes:
       - priority: 100
         dest_cidr: 192.168.100.0/24

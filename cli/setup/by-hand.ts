@@ -58,11 +58,11 @@ export function equivalentCommands(
   if (plan.uplinks?.uplinks?.length) commands.push(uplinksCommand(name, plan.uplinks));
   if (service) {
     const { name: serviceName, targetName, destination } = service;
-    const reject = service.onFailure === 'reject' ? ' --on-failure reject' : '';
+    const bypass = service.onFailure === 'direct' ? ' --on-failure direct' : '';
     const transport = service.transport ? ` --transport ${service.transport}` : '';
     if (!service.existed)
       commands.push(
-        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${reject}${service.keepSource ? ' --keep-source' : ''}`,
+        `arctic services create --name ${shellWord(serviceName)} --target-peer ${shellWord(targetName)}${transport}${bypass}${service.keepSource ? ' --keep-source' : ''}`,
       );
     commands.push(
       `arctic routes add --service ${shellWord(serviceName)} --priority 100 ${service.destSite ? `--dest-site ${shellWord(service.destSite)}` : `--dest-cidr ${destination}`}`,

@@ -242,15 +242,15 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'onFailure': {
       const choices = [
-        { name: 'bypass Arctic: send the traffic NOT encrypted', value: 'direct' },
         { name: 'reject the traffic', value: 'reject' },
+        { name: 'bypass Arctic: send the traffic NOT encrypted', value: 'direct' },
       ];
       const chosen = await asker.choose({
         flag: 'on-failure',
         message: 'While the exit is unreachable',
         choices,
       });
-      return { onFailure: chosen === 'reject' ? chosen : 'direct' };
+      return { onFailure: chosen === 'direct' ? chosen : 'reject' };
     }
     case 'transport': {
       const chosen = await asker.choose({

@@ -12,7 +12,6 @@ import type { Plan, ServiceAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, insideFault, networksIn } from './checks.ts';
 import { offersOf, ownNetwork, type Sites } from './far-networks.ts';
-import { proposeReject } from './propose-reject.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
 export interface Surroundings {
@@ -202,12 +201,11 @@ export function oneWayService(
   };
 }
 
-/** A service from this peer, or a route of an existing service; null for neither. `isAttended`: a person answers the questions. */
+/** A service from this peer, or a route of an existing service; null for neither. */
 export async function askService(
   world: World,
   around: Surroundings,
   { onFailure, transport, keepSource }: Pick<Plan, 'onFailure' | 'transport' | 'keepSource'>,
-  isAttended = false,
 ): Promise<ServiceAnswer | null> {
   const { input, asker } = world;
   const given = input.list('dest-cidr')?.join();
@@ -245,12 +243,10 @@ export async function askService(
   }
   const existing = around.services.find((service) => service.name === name);
   if (existing === undefined) {
-    const action =
-      onFailure ?? (asker && isAttended ? await proposeReject(asker, networks, target) : 'direct');
     return {
       name,
       ...where,
-      onFailure: action,
+      onFailure: onFailure ?? 'reject',
       ...(transport && { transport }),
       ...(keepSource && { keepSource }),
     };

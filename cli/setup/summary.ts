@@ -53,7 +53,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     reach: (isWizard || answers.reach) && closed ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
     ...(answers.site && { site: answers.site }),
-    onFailure: answers.onFailure ?? (answers.site?.kind === 'one-way' ? 'reject' : undefined),
+    onFailure: answers.onFailure,
     ...(answers.keepSource &&
       (joining?.welcome?.replaces || mayKeepSource(termsOf(world, joining))) && { keepSource: true }),
     transport: answers.transport ?? (isWizard ? 'auto' : undefined),
@@ -247,9 +247,6 @@ function addressLines(world: World, plan: Plan, isFirst: boolean): readonly (Lin
   ];
 }
 
-/** The rule of `proposeReject`, which needs the networks of the service. */
-const PROPOSED_ON_FAILURE = 'reject if there is no direct route; else bypass, NOT encrypted';
-
 /** A line for each answer that can still be changed. */
 export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const { standing } = world;
@@ -258,7 +255,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const member = joining?.welcome ? `${joining.welcome.name} at ${joining.address}` : joining?.address;
   const api =
     tls === 'self-signed' ? 'HTTPS, with a self-signed certificate' : tls && `HTTPS, with ${tls.cert}`;
-  const exitDown = plan.onFailure === 'reject' ? 'traffic is rejected' : 'traffic is bypassed, NOT encrypted';
+  const exitDown = plan.onFailure === 'direct' ? 'traffic is bypassed, NOT encrypted' : 'traffic is rejected';
   const isFirst = alone && joining === null;
   const hasService = offersService(world, plan);
   const invitesEntry = isFirst && plan.closed && world.asker && !plan.site && !standing?.site;
@@ -290,12 +287,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
         plan.nextClients?.join(', ') || "not granted: its clients get the exit's address",
       ),
     hasService && line('transport', 'Transport', forService(TRANSPORTS[plan.transport ?? 'tcp'])),
-    hasService &&
-      line(
-        'onFailure',
-        'Exit down',
-        world.asker && !plan.onFailure ? PROPOSED_ON_FAILURE : forService(exitDown),
-      ),
+    hasService && line('onFailure', 'Exit down', forService(exitDown)),
     hasService &&
       mayKeepSource(termsOf(world, joining)) &&
       (world.asker || plan.keepSource) &&

@@ -230,7 +230,7 @@ export const SETUP_FLAGS = [
     value: 'ACTION',
     choices: ['direct', 'reject'],
     summary:
-      "What happens to traffic while the exit is unreachable. With 'direct' (default), it bypasses Arctic, NOT encrypted. With 'reject', it is blocked.",
+      "What happens to traffic while the exit is unreachable. With 'reject' (default), it is blocked. With 'direct', it bypasses Arctic, NOT encrypted.",
   },
   {
     name: 'keep-source',

@@ -22,9 +22,9 @@ const Port = Type.Union([
   variable,
 ]);
 
-/** An absent setting of a peer stays as it is, and so does a lock. */
+/** An absent setting of a peer stays as it is, and so do a lock and `on_failure`. */
 const stays = (row: Row) =>
-  row.field === 'locked' ||
+  ['locked', 'on_failure'].includes(row.field) ||
   (PEER_SETTINGS.some((one) => one === row) && !row.required && row.field !== 'api_access');
 
 const fieldsOf = (rows: readonly Row[]) =>

@@ -14,6 +14,7 @@ import {
   decideUpdateRoute,
   type RouteName,
   type RouteSettings,
+  withIpv6Twins,
 } from './routes.ts';
 import {
   decideCreateService,
@@ -93,6 +94,8 @@ function* decideOne(
   keepsServices: boolean,
 ): Work<readonly AnyNewEvent[]> {
   const { views, add } = transaction;
+  const addRoutes = (id: ServiceId, routes: readonly RouteSettings[]) =>
+    decideAddRoutes(views, id, keepsServices ? routes : withIpv6Twins(views, id, routes), context);
   switch (change.kind) {
     case 'create_site':
       yield* createSite(transaction, change.settings, context);
@@ -119,14 +122,14 @@ function* decideOne(
       const service = change.connects_sites ? views.services.get(result) : undefined;
       const link = service && linkBetween(views, service);
       if (link) yield* add([markEvent(result, link.dest_site_id)]);
-      return (yield* decideAddRoutes(views, result, change.routes, context)).events;
+      return (yield* addRoutes(result, change.routes)).events;
     }
     case 'update_service':
       return decideUpdateService(views, change.id, change.settings, context).events;
     case 'delete_service':
       return decideDeleteService(views, change.id, context).events;
     case 'add_routes':
-      return (yield* decideAddRoutes(views, change.service, change.routes, context)).events;
+      return (yield* addRoutes(change.service, change.routes)).events;
     case 'update_route':
       return decideUpdateRoute(views, change.service, change.number, change.settings, context).events;
     case 'delete_route':

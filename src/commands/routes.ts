@@ -6,6 +6,7 @@ import { ArcticError } from '../../events/errors.ts';
 import { supports } from '../../events/features.ts';
 import { newRouteKey } from '../../events/ids.ts';
 import { familyOf, widerNetworks } from '../../events/net/cidr.ts';
+import { hasIpv6Twin, ipv6Twins } from '../../events/net/ipv6-twin.ts';
 import {
   type AnyChoice,
   CHOICE_FIELDS,
@@ -90,6 +91,25 @@ export function* decideAddRoutes(
       );
   });
   return { events: [...settings, ...events], result: routes.map((_, i) => first + i) };
+}
+
+/** The routes of an operator's request, and then the IPv6 twins that the service's entry lacks. */
+export function withIpv6Twins(
+  views: Views,
+  serviceId: ServiceId,
+  routes: readonly RouteSettings[],
+): readonly RouteSettings[] {
+  if (!routes.some(hasIpv6Twin)) return routes;
+  const entry = requireService(views, serviceId).source_peer_id;
+  // A request names a site by its name or its id.
+  const present = views.services
+    .list()
+    .filter(({ source_peer_id }) => source_peer_id === entry)
+    .flatMap(({ id }) => views.routes.withPrefixes(id, null, '::/0' as Cidr))
+    .flatMap(({ source_site_id: id, ...route }) =>
+      [id, id && views.sites().get(id)?.name].map((site) => ({ ...route, source_site: site ?? null })),
+    );
+  return [...routes, ...ipv6Twins(routes, [...present, ...routes])];
 }
 
 function addition(entity: RouteKey, service_id: ServiceId, number: number, rule: Rule): AnyNewEvent {

@@ -60,10 +60,8 @@ export function decideCreateService(
   checkRules(views, id, settings, new Set(Object.keys(settings)));
   if (settings.locked) requireLocksPossible(views, context);
   requireEnforcingEnds(views, settings);
-  // Agents from before on_failure can read the event as long as its default is left out.
-  const fields = RELEASED_FIELDS.filter((field) => field !== 'on_failure' || settings[field] !== 'direct');
   const added = Object.keys(addedValues(settings));
-  const events = eventsOf('service.created', id, settings, new Set([...fields, ...added]));
+  const events = eventsOf('service.created', id, settings, new Set([...RELEASED_FIELDS, ...added]));
   return {
     events: settings.keep_source ? withKeptSource(views, settings, events, context) : events,
     result: id,

@@ -71,7 +71,7 @@ t.test(
 
     const created = await entry.agent.request('POST', '/v1/services', {
       token: entry.token,
-      body: { name: 'to-server', target_peer_id: exit.identity.peer_id },
+      body: { name: 'to-server', target_peer_id: exit.identity.peer_id, on_failure: 'direct' },
     });
     t.equal(created.status, 201, created.text);
     const service = created.json<{ id: string }>();

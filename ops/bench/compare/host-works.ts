@@ -58,7 +58,7 @@ const onNewService = (
   async run(sites) {
     const [entry, members] = [entryOf(sites), sites.cluster?.members ?? []];
     const call = callerOf(entry);
-    const service = { target_peer_id: members[1]?.identity.peer_id };
+    const service = { target_peer_id: members[1]?.identity.peer_id, on_failure: 'direct' };
     const path = `/v1/services/${JSON.parse(await call('POST', '/v1/services', service)).id}`;
     const route = (at: number) => ({ priority: 1, dest_cidr: `172.${16 + (at >> 8)}.${at & 255}.0/24` });
     await applied(members);

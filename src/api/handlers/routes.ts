@@ -9,6 +9,7 @@ import {
   type RouteName,
   requireOneRoute,
   requireRoute,
+  withIpv6Twins,
 } from '../../commands/routes.ts';
 import { requireService } from '../../commands/services.ts';
 import { type ApiContext, type App, commandOf, etag, readingCommand } from '../context.ts';
@@ -46,8 +47,12 @@ export function routeEndpoints(app: App, context: ApiContext): void {
     async (request, reply) => {
       const id = request.params.id as ServiceId;
       const command = await inSlices(readingCommand(request));
+      const { routes } = request.body;
+      const { site } = request.caller;
+      // A limited member's reach may have all of IPv4 alone.
+      const mayTakeIpv6 = !site || views.peers.get(site.id)?.reach?.some((cidr) => cidr === '::/0');
       const { events } = await executor.executeInSlices(command, (now, at) =>
-        decideAddRoutes(now, id, request.body.routes, at),
+        decideAddRoutes(now, id, mayTakeIpv6 ? withIpv6Twins(now, id, routes) : routes, at),
       );
       const route_ids = events
         .filter(addsRoute)

@@ -41,7 +41,7 @@ export const ChangesBody = Type.Object(
     keep_services: Type.Optional(
       Type.Boolean({
         description:
-          'The services and routes do not follow the changes of sites, because the caller changes them itself.',
+          'The services and routes do not follow the changes of sites, and a route to 0.0.0.0/0 gets none to ::/0, because the caller changes them itself.',
       }),
     ),
   },

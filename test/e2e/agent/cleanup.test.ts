@@ -58,6 +58,7 @@ t.test('cleanup takes everything of ours out of the kernel, after a crash too', 
   const service = await send('/v1/services', {
     name: 'web',
     target_peer_id: exit.identity.peer_id,
+    on_failure: 'direct',
     requires_interface: true,
     desired_ipv4_cidr: '10.91.2.77/24',
   });

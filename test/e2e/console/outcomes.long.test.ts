@@ -9,7 +9,11 @@ const { lab, member } = await createCluster({ agents: ['sydney', 'london', 'pari
 t.teardown(() => lab.destroy());
 const call = callerOf(member(0));
 const { id } = JSON.parse(
-  await call('POST', '/v1/services', { name: 'web', target_peer_id: member(1).identity.peer_id }),
+  await call('POST', '/v1/services', {
+    name: 'web',
+    target_peer_id: member(1).identity.peer_id,
+    on_failure: 'direct',
+  }),
 );
 await call('POST', `/v1/services/${id}/routes`, { routes: SERVER_ROUTES });
 const { ask, gives } = await serve(lab);

@@ -24,6 +24,7 @@ export async function createScene(options: ClusterOptions = {}) {
       name,
       source_peer_id: idOf(from),
       target_peer_id: idOf(to),
+      on_failure: 'direct',
       ...settings,
     });
     await call('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, ...route }] });

@@ -22,6 +22,7 @@ export async function createThreeSites() {
       name,
       source_peer_id: idOf(at + 1),
       target_peer_id: idOf(0),
+      on_failure: 'direct',
     });
     await call('POST', `/v1/services/${id}/routes`, {
       routes: [{ priority: 100, dest_cidr: `10.1.${at}.0/24` }],
@@ -43,7 +44,12 @@ export async function createThirtySites(t: Pick<Test, 'teardown'>) {
   const observations: Observation[] = [{ id: agent.log.origin, ...up }];
   for (const name of BRANCHES.split(/\s+/)) {
     const site = agent.admit(name);
-    const body = { name: `tills-${name}`, source_peer_id: site, target_peer_id: agent.log.origin };
+    const body = {
+      name: `tills-${name}`,
+      source_peer_id: site,
+      target_peer_id: agent.log.origin,
+      on_failure: 'direct',
+    };
     const { id } = (await agent.send('POST', '/v1/services', { token, body })).body;
     const isOnStandby = name === 'york';
     const uplinks = [

@@ -18,7 +18,9 @@ async function createService(t: Test, settings: object, options: ClusterOptions 
   t.teardown(() => cluster.lab.destroy());
   const call = callerOf(cluster.member(0));
   const target_peer_id = cluster.member(1).identity.peer_id;
-  const { id } = JSON.parse(await call('POST', '/v1/services', { name: 'web', target_peer_id, ...settings }));
+  const { id } = JSON.parse(
+    await call('POST', '/v1/services', { name: 'web', target_peer_id, on_failure: 'direct', ...settings }),
+  );
   await call('POST', `/v1/services/${id}/routes`, { routes: SERVER_ROUTES });
   const server = await serve(cluster.lab);
   await server.gives(CARRIED, 'udp');

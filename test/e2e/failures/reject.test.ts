@@ -8,9 +8,7 @@ t.test('no packet leaks while agents stop, die and start', { timeout: 240_000 },
   t.teardown(() => lab.destroy());
   const call = callerOf(member(0));
   const exit = member(1).identity.peer_id;
-  const { id } = JSON.parse(
-    await call('POST', '/v1/services', { target_peer_id: exit, on_failure: 'reject' }),
-  );
+  const { id } = JSON.parse(await call('POST', '/v1/services', { target_peer_id: exit }));
   await call('POST', `/v1/services/${id}/routes`, { routes: SERVER_ROUTES });
   const { ask, gives } = await serve(lab);
   const carried = async () => {

@@ -28,7 +28,7 @@ t.test(
     const get = async (path: string) => JSON.parse(await call('GET', `/v1${path}`));
     let id = '';
     for (let n = 1; n <= 50; n += 1) {
-      const service = { name: `s${n}`, target_peer_id: member(1).identity.peer_id };
+      const service = { name: `s${n}`, target_peer_id: member(1).identity.peer_id, on_failure: 'direct' };
       ({ id } = JSON.parse(await call('POST', '/v1/services', service)));
     }
     await call('POST', `/v1/services/${id}/routes`, { routes: SERVER_ROUTES });

@@ -105,7 +105,7 @@ t.test('one Prometheus job sees every site, and reports a silent one', LIMIT, as
   await run(
     'london',
     `arctic sites delete oslo --yes
-    arctic services create --name one-way --source-peer oslo --target-peer london
+    arctic services create --name one-way --source-peer oslo --target-peer london --on-failure direct
     arctic routes add --service one-way --dest-site london`,
   );
   await until('oslo has it', async () => (await series('arctic_services_fail_open > 0')).length > 0);

@@ -34,7 +34,11 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
   };
   const call = (method: string, path: string, body?: unknown, of = entry) =>
     onceClocksAgree(() => of.agent.request(method, path, { token, ...(body === undefined ? {} : { body }) }));
-  const serviceBody = (name: string) => ({ name, target_peer_id: exit.identity.peer_id });
+  const serviceBody = (name: string) => ({
+    name,
+    target_peer_id: exit.identity.peer_id,
+    on_failure: 'direct',
+  });
   const inState = (state: string) =>
     eventually(`both are ${state}`, async () => {
       for (const { agent } of cluster.members) {

@@ -34,7 +34,12 @@ export async function createSite(
       (await eventually(request.join(' '), () => callerOf(memberOf(host))(...request), 60_000)) || '{}',
     );
   const target_peer_id = memberOf('exit').identity.peer_id;
-  const { id } = await call('entry', 'POST', '/v1/services', { name: 'web', target_peer_id, ...settings });
+  const { id } = await call('entry', 'POST', '/v1/services', {
+    name: 'web',
+    target_peer_id,
+    on_failure: 'direct',
+    ...settings,
+  });
   const routes = Object.values(SERVER_NETWORK).map((dest_cidr) => ({ priority: 1, dest_cidr }));
   await call('entry', 'POST', `/v1/services/${id}/routes`, { routes });
   for (const host of GATEWAYS) await call(host, 'POST', '/v1/cluster/sync', {});

@@ -9,7 +9,10 @@ export async function clusterThatCarries(t: Test, program: readonly string[]): P
   t.teardown(() => cluster.lab.destroy());
   const call = callerOf(cluster.member(0));
   const { id } = JSON.parse(
-    await call('POST', '/v1/services', { target_peer_id: cluster.member(1).identity.peer_id }),
+    await call('POST', '/v1/services', {
+      target_peer_id: cluster.member(1).identity.peer_id,
+      on_failure: 'direct',
+    }),
   );
   await call('POST', `/v1/services/${id}/routes`, {
     routes: [{ priority: 100, dest_cidr: SERVER_NETWORK.ipv4 }],

@@ -62,7 +62,7 @@ export async function createSite(
       const member = plain
         ? `${lab.host('exit').address.ipv4}:8080`
         : `${JSON.parse(await exit.sh('arctic peers invite --json')).token} --transport auto`;
-      const service = `--dest-cidr ${SERVER_NETWORK.ipv4} --prove ${lab.host('server').address.ipv4}:7000`;
+      const service = `--on-failure direct --dest-cidr ${SERVER_NETWORK.ipv4} --prove ${lab.host('server').address.ipv4}:7000`;
       const answer = await entry.sh(`${setup} --name entry --join ${member} ${service}`);
       return JSON.parse(answer).proof.proved;
     },

@@ -18,7 +18,12 @@ export async function mainJobBeside(t: Test, release: Release, role: Role): Prom
   );
   const isCarried = await serveSourceEcho(lab);
 
-  const service = { name: 'mixed', target_peer_id: exit.identity.peer_id, transport_type: 'tcp' };
+  const service = {
+    name: 'mixed',
+    target_peer_id: exit.identity.peer_id,
+    on_failure: 'direct',
+    transport_type: 'tcp',
+  };
   const path = `/v1/services/${JSON.parse(await callerOf(entry)('POST', '/v1/services', service)).id}`;
   await agree();
   await callerOf(exit)('POST', `${path}/routes`, {

@@ -26,7 +26,7 @@ export async function createSite(t: Test, services: readonly Service[], options:
   t.teardown(() => lab.destroy());
   const call = callerOf(member(0));
   for (const service of services) {
-    const target = { target_peer_id: member(1).identity.peer_id, ...service.settings };
+    const target = { target_peer_id: member(1).identity.peer_id, on_failure: 'direct', ...service.settings };
     const { id } = JSON.parse(await call('POST', '/v1/services', target));
     const routes = addressesOf(service).map((address) => ({
       priority: 100,

@@ -27,7 +27,11 @@ export function siteOf(lab: Lab, entry: Member, exit: Member) {
     /** Answers the service's API path once both agents have applied it. */
     async route(cidrs: readonly string[] = Object.values(SERVER_NETWORK)): Promise<string> {
       const { id } = JSON.parse(
-        await call('POST', '/v1/services', { name: 'site', target_peer_id: exit.identity.peer_id }),
+        await call('POST', '/v1/services', {
+          name: 'site',
+          target_peer_id: exit.identity.peer_id,
+          on_failure: 'direct',
+        }),
       );
       const service = `/v1/services/${id}`;
       await call('POST', `${service}/routes`, {

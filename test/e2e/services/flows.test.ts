@@ -49,7 +49,9 @@ async function addService(name: string, from: 'entry' | 'exit') {
   const [source, target] = from === 'entry' ? [0, 1] : [1, 0];
   const call = callerOf(cluster.member(source));
   const target_peer_id = cluster.member(target).identity.peer_id;
-  const { id } = JSON.parse(await call('POST', '/v1/services', { name, target_peer_id })) as { id: string };
+  const { id } = JSON.parse(
+    await call('POST', '/v1/services', { name, target_peer_id, on_failure: 'direct' }),
+  ) as { id: string };
   return { call, id };
 }
 

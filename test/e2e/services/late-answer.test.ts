@@ -22,7 +22,9 @@ t.test('late answers', { timeout: 240_000 }, async (t) => {
   await eventually('the server', async () => server.output().includes('ready'));
   const call = callerOf(cluster.member(0));
   const target_peer_id = cluster.member(1).identity.peer_id;
-  const { id } = JSON.parse(await call('POST', '/v1/services', { name: 'echo', target_peer_id }));
+  const { id } = JSON.parse(
+    await call('POST', '/v1/services', { name: 'echo', target_peer_id, on_failure: 'direct' }),
+  );
   const nft = (host: string, command: string) => lab.exec(host, ['nft', command]);
   // As most firewalls do. A connection whose conntrack entry has the server's sequence numbers would hang.
   await nft(

@@ -18,8 +18,12 @@ t.test('a host keeps its own networks', { timeout: 240_000 }, async (t) => {
     await call('POST', '/v1/services', { name: 'web', target_peer_id, on_failure: 'reject' }),
   );
   const routes = `/v1/services/${id}/routes`;
-  const add = async (route: object): Promise<string> =>
-    `${routes}/${JSON.parse(await call('POST', routes, { routes: [{ priority: 1, ...route }] })).route_ids[0]}`;
+  async function add(route: object): Promise<string> {
+    const { route_ids } = JSON.parse(await call('POST', routes, { routes: [{ priority: 1, ...route }] }));
+    const [path, ipv6Twin] = route_ids.map((number: number) => `${routes}/${number}`);
+    if (ipv6Twin) await call('DELETE', ipv6Twin);
+    return path;
+  }
   const { ask, gives } = await serve(lab, 'client');
   for (const host of ['exit', 'server']) await serve(lab, host);
   /** Whom the server at an address sees over TCP and UDP, once every change is applied. */

@@ -20,7 +20,7 @@ export async function internetThroughExit(t: Test, entry: readonly string[]) {
   // Only a carried packet can reach the server: the entry's own routing ends here.
   await lab.exec('entry', ['ip', 'route', 'add', '169.254.7.0/24', 'dev', 'lan0']);
   const run = operator(cluster, 0);
-  await run('services', 'create', '--name', 'internet', '--target-peer', 'exit', '--on-failure', 'reject');
+  await run('services', 'create', '--name', 'internet', '--target-peer', 'exit');
   const { ask, gives } = await serve(lab);
   const add = (dest: string) =>
     run('routes', 'add', '--service', 'internet', '--priority', '100', '--dest-cidr', dest);

@@ -26,7 +26,6 @@ t.test('one run on a limited branch connects both sites, with their own addresse
   await second.sees(/Clients +servers see each client/);
   await second.accept(SUMMARY, /^Go ahead/);
   await second.accept(/\? Network behind hq\n/, /^10\.91\.3\.0\/24/);
-  await second.answer(/\? Reject this traffic while hq is unreachable/);
   const screen = await placeAndTest(second, 'gateway');
   t.comment(screen);
   t.match(

@@ -64,7 +64,12 @@ async function throughWizard(t: Test, placement: Placement, ...flags: string[]) 
 }
 
 t.test('beside the router', { timeout: 400_000 }, async (t) => {
-  const { at, person, offered, seenAs, runStep, loseExit, settlesOn } = await throughWizard(t, 'beside');
+  const { at, person, offered, seenAs, runStep, loseExit, settlesOn } = await throughWizard(
+    t,
+    'beside',
+    '--on-failure',
+    'direct',
+  );
   t.match(offered, PLACEMENTS.beside);
   t.equal(await seenAs('client'), at.client, 'before the step, the client goes directly');
   t.equal(await seenAs('entry'), at.exit);
@@ -78,7 +83,7 @@ t.test('beside the router', { timeout: 400_000 }, async (t) => {
 });
 
 t.test('as the gateway', { timeout: 400_000 }, async (t) => {
-  const way = await throughWizard(t, 'gateway', '--on-failure', 'reject');
+  const way = await throughWizard(t, 'gateway');
   t.match(way.offered, PLACEMENTS.gateway);
   t.match(await way.runStep(), /via [\d.]+/.exec(way.step)?.[0]);
   await way.person.sees(/Waiting for the first client/);
@@ -91,7 +96,12 @@ t.test('as the gateway', { timeout: 400_000 }, async (t) => {
 });
 
 t.test('for itself', { timeout: 400_000 }, async (t) => {
-  const { at, person, step, seenAs, loseExit, settlesOn } = await throughWizard(t, 'self');
+  const { at, person, step, seenAs, loseExit, settlesOn } = await throughWizard(
+    t,
+    'self',
+    '--on-failure',
+    'direct',
+  );
   t.equal(await person.leaves(), 0, 'it waits for no client');
   t.notMatch(step, /^ {2}/m, 'the clients need no command');
   t.same([await seenAs('entry'), await seenAs('client')], [at.exit, at.client]);

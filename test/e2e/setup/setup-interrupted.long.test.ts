@@ -160,7 +160,6 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   await person.sees(/! .* is this host's own network, on lan0/);
   person.press('erase');
   await person.answer(/\? Network behind exit, such/, '10.91.3.0/24');
-  await person.answer(/\? Reject this traffic while exit is unreachable\? \(Y\/n\)/);
   await placeAndTest(person, 'beside');
   await person.answer(/Waiting for the first client/);
   t.equal(await person.leaves(), 0, person.screen());

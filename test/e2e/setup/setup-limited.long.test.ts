@@ -9,7 +9,7 @@ t.test('six answers make a limited member with a service', async (t) => {
   const oneLine = (text: string) => text.replace(/\s+/g, ' ');
   const { person: first, token } = await setUpFirst(exit);
   t.match(oneLine(first.screen()), /will be a limited member that reaches .*10\.91\.3\.0\/24/);
-  const second = await joinAndRoute(entry, token, '10.91.3.0/24', '--on-failure', 'reject');
+  const second = await joinAndRoute(entry, token, '10.91.3.0/24');
   const screen = oneLine(await placeAndTest(second, 'gateway'));
   t.match(screen, /Ready: service entry-exit carries 10\.91\.3\.0\/24/);
   t.equal(first.answers() + second.answers(), 6);

@@ -28,7 +28,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.equal(statSync(rootKey).mode & 0o777, 0o600);
   t.notOk(existsSync(exit.statePath), 'nothing is left to resume');
 
-  const second = await joinAndRoute(entry, token, '10.91.3.0/24', '--on-failure', 'reject');
+  const second = await joinAndRoute(entry, token, '10.91.3.0/24');
   await placeAndTest(second, 'gateway');
   await second.sees(/Waiting for the first client/);
   await lab.exec('client', [

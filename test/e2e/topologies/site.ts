@@ -67,7 +67,12 @@ export async function createSites(
     /** Makes the service `FROM-to-TO` with a route to the LAN of each of `towards`. The result is its path in the API. */
     async addService(from: string, to: string, settings: object = {}, towards: readonly string[] = [to]) {
       await within(`${from} knows ${to}`, () => call(from, 'GET', `/v1/peers/${idOf(to)}`));
-      const service = { name: `${from}-to-${to}`, target_peer_id: idOf(to), ...settings };
+      const service = {
+        name: `${from}-to-${to}`,
+        target_peer_id: idOf(to),
+        on_failure: 'direct',
+        ...settings,
+      };
       const path = `/v1/services/${(await call(from, 'POST', '/v1/services', service)).id}`;
       const routes = towards.map((site) => ({ priority: 100, dest_cidr: lanOf(site).network }));
       await call(from, 'POST', `${path}/routes`, { routes });

@@ -43,7 +43,7 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
       use_standby: false,
       on_failure: 'reject',
     });
-  await create('web', 7000);
+  await create('web', 7000, '--on-failure direct');
   const web = await serve(lab);
   const webWorks = () => Promise.all([web.gives(EXIT_ADDRESS, 'tcp'), web.gives(EXIT_ADDRESS, 'udp')]);
   await webWorks();

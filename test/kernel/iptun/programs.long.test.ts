@@ -47,7 +47,7 @@ t.test('real programs work through the tunnel', { skip, timeout: 400_000 }, asyn
 
   const created = await entry.agent.request('POST', '/v1/services', {
     token: entry.token,
-    body: { name: 'to-server', target_peer_id: exit.identity.peer_id },
+    body: { name: 'to-server', target_peer_id: exit.identity.peer_id, on_failure: 'direct' },
   });
   const { id } = created.json<{ id: string }>();
   const routes = ['10.91.3.0/24', 'fd91:3::/64'].map((dest_cidr) => ({ priority: 100, dest_cidr }));

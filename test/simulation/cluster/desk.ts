@@ -43,7 +43,12 @@ function deskOf(t: Test, cluster: Cluster, world: World) {
     /** Gives the service's path in the API. */
     async addService(name: string, entry: Site, exit: Site, dest_cidr: string, settings = {}) {
       const ends = { source_peer_id: cluster.peers[entry], target_peer_id: cluster.peers[exit] };
-      const { id } = await call('hq', 'POST', '/v1/services', { name, ...ends, ...settings });
+      const { id } = await call('hq', 'POST', '/v1/services', {
+        name,
+        ...ends,
+        on_failure: 'direct',
+        ...settings,
+      });
       await call('hq', 'POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, dest_cidr }] });
       return `/v1/services/${id}`;
     },

@@ -55,7 +55,12 @@ for (const seed of seeds('1')) {
       const whole = await report(from, until);
 
       const { id } = await call(cluster, 'hq', 'POST', '/v1/services', {
-        ...{ name: 'old', source_peer_id: cluster.peers['rome'], target_peer_id: cluster.peers['paris'] },
+        ...{
+          name: 'old',
+          source_peer_id: cluster.peers['rome'],
+          target_peer_id: cluster.peers['paris'],
+          on_failure: 'direct',
+        },
       });
       await call(cluster, 'hq', 'POST', `/v1/services/${id}/routes`, {
         routes: [{ priority: 1, dest_cidr: DELETED }],

@@ -23,10 +23,10 @@ t.test('doctor warns of a route of v1.4 that captures a local network', async (t
   await add({ dest_cidr: '10.1.0.0/24', include_local: null });
   t.match(
     await found(),
-    [': 10.1.0.0/24 on eth0 (route 4), 10.1.0.0/24 on eth0 (route 5).'],
+    [': 10.1.0.0/24 on eth0 (route 5), 10.1.0.0/24 on eth0 (route 6).'],
     'wider and equal',
   );
-  await send('PUT', `/v1/services/${id}/routes/4`, { token, body: { include_local: false } });
-  await send('DELETE', `/v1/services/${id}/routes/5`, { token });
+  await send('PUT', `/v1/services/${id}/routes/5`, { token, body: { include_local: false } });
+  await send('DELETE', `/v1/services/${id}/routes/6`, { token });
   t.same(await found(), []);
 });

@@ -21,7 +21,7 @@ async function cluster(t: Test) {
   await send('PUT', `/v1/peers/${shop}`, { role: 'limited', reach: ['10.0.0.0/8'] });
   const ends = { source_peer_id: shop, target_peer_id: hq };
   const create = async (settings: object, route: object): Promise<ServiceId> => {
-    const { id } = (await send('POST', '/v1/services', { ...ends, ...settings })).body;
+    const { id } = (await send('POST', '/v1/services', { ...ends, on_failure: 'direct', ...settings })).body;
     await send('POST', `/v1/services/${id}/routes`, { routes: [{ priority: 100, ...route }] });
     return id;
   };

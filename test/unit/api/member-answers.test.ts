@@ -33,7 +33,7 @@ t.test('the answers of a limited member', async (t) => {
   ]) {
     const { body } = await send('POST', '/v1/services', {
       token,
-      body: { name, source_peer_id, target_peer_id },
+      body: { name, source_peer_id, target_peer_id, on_failure: 'direct' },
     });
     const routes = [{ priority: 1, dest_cidr: '10.2.0.0/24' }];
     await send('POST', `/v1/services/${body.id}/routes`, { token, body: { routes } });

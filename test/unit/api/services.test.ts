@@ -390,3 +390,22 @@ t.test('which names the route of a stopped service that rejects', async (t) => {
     { closed: { type: 'peer.removed' } },
   ]);
 });
+
+t.test('a new service rejects, and a new route to all of IPv4 takes IPv6 too', async (t) => {
+  const harness = createHarness(t);
+  const token = await harness.admin();
+  const post = async (path: string, body: object) => (await harness.send('POST', path, { token, body })).body;
+  const { id } = await post('/v1/services', { target_peer_id: harness.admit('exit') });
+  t.match(harness.log.read({ types: ['service.created'] }), [{ data: { on_failure: 'reject' } }]);
+
+  const [v4, v6] = ['0.0.0.0/0', '::/0'].map((dest_cidr) => ({ priority: 5, dest_cidr }));
+  const added = async (...routes: object[]) => (await post(`/v1/services/${id}/routes`, { routes })).count;
+  t.equal(await added({ ...v4, source_cidr: '10.1.0.0/24' }), 1, 'the clients are of IPv4');
+  t.equal(await added(v4), 2);
+  t.match((await harness.send('GET', `/v1/services/${id}/routes/3`, { token })).body, v6);
+  t.equal(await added({ ...v4, priority: 6 }), 1, 'the entry has a route for IPv6');
+
+  await harness.send('DELETE', `/v1/services/${id}/routes/3`, { token });
+  await post('/v1/changes', { changes: [{ kind: 'add_routes', service_id: id, routes: [{ ...v4, priority: 7 }] }] });
+  t.equal((await harness.send('GET', `/v1/services/${id}`, { token })).body.route_count, 5);
+});

@@ -35,7 +35,7 @@ async function type(line: string): Promise<void> {
   ]);
   if (code !== 0) throw new Error(`${line}: ${stderr}`);
 }
-await type('arctic services create --name webshop --target-peer paris');
+await type('arctic services create --name webshop --target-peer paris --on-failure direct');
 await type('arctic routes add --service webshop --priority 0 --dest-cidr 10.7.0.0/16');
 await type('arctic credentials create --name auditor');
 

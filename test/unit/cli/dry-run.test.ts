@@ -27,7 +27,7 @@ async function makeCluster(t: Test, version?: string) {
   const env = { ARCTIC_URL: `http://127.0.0.1:${port}`, ARCTIC_TOKEN: token };
   const run = (line: string, options: RunOptions = {}) =>
     home.run(line.split(' '), { env: { ...env, NO_COLOR: '1' }, ...options });
-  await run('services create --name web --target-peer paris --on-failure reject');
+  await run('services create --name web --target-peer paris');
   await run('routes add --service web --priority 100 --dest-cidr 10.2.0.0/16,10.3.0.0/16');
   const [route] = agent.log.read({ types: ['route.added'] });
   const service = agent.log.read({ types: ['service.created'] })[0]?.entity ?? '';
@@ -191,7 +191,7 @@ t.test('a person is asked before traffic loses its encryption, and a script gets
 
 t.test('routes list tells unused routes from unknown ones', async (t) => {
   const { run, measure } = await makeCluster(t);
-  await run('services create --name far --source-peer rome --target-peer paris');
+  await run('services create --name far --source-peer rome --target-peer paris --on-failure direct');
   await run('routes add --service far --priority 1 --dest-cidr 10.9.0.0/16');
   await measure();
   const { stdout } = await run('routes list --usage');
@@ -226,7 +226,7 @@ t.test('an older agent makes no change for --dry-run, and every change without i
 
 t.test('reject in one direction names the bypass of the other', async (t) => {
   const { agent, run } = await makeCluster(t);
-  await run(`services create --name back --source-peer paris --target-peer ${agent.log.origin}`);
+  await run(`services create --name back --source-peer paris --target-peer ${agent.log.origin} --on-failure direct`);
   const { stderr } = await run('services update web --on-failure reject');
   const [, command = ''] = /service back .*'arctic (.*)'/s.exec(stderr) ?? [];
   t.match(await run(command), { code: 0, stdout: /back.*reject/s });

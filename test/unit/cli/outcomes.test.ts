@@ -35,7 +35,7 @@ async function createScene(t: Test) {
   await run(`bootstrap --url http://127.0.0.1:${port} --license-file ${license} --name sydney`);
   await run('peers add london.example:8080 --name london');
   start();
-  const { id } = await json('services create --name web --target-peer london');
+  const { id } = await json('services create --name web --target-peer london --on-failure direct');
   await run('routes add --service web --priority 100 --dest-cidr 10.2.0.0/16');
   const logger = { warn: (fields: object) => t.fail('no warning', fields) };
   let look = () => {};

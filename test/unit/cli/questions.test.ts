@@ -43,10 +43,10 @@ t.test('questions about the past', async (t) => {
     actor: { kind: 'system', id: null, address: null },
     correlationId: 'test',
   });
-  await good('services create --name web --target-peer london');
+  await good('services create --name web --target-peer london --on-failure direct');
   await good('routes add --service web --priority 100 --dest-cidr 10.2.0.0/16');
   await nextDayAs(team);
-  await good('services create --name lab --target-peer london');
+  await good('services create --name lab --target-peer london --on-failure direct');
   await good('routes add --service lab --priority 1 --source-cidr 10.1.7.0/24 --dest-cidr 10.0.0.0/8');
   await nextDayAs(night);
   await good('services update web --target-peer zürich');

@@ -365,6 +365,7 @@ ${services}`;
       + fully_transparent: true
       + interface.enabled: true
       + interface.ipv4:    10.1.0.5/24
+      + on_failure:        reject
 
   - service old  (paris to london, 1 route)
 
@@ -473,4 +474,27 @@ t.test('the newest group is what one run or request changed', async (t) => {
     { before: 7, kept: undefined },
     'what can be undone of a run is undone',
   );
+});
+
+t.test('a new service rejects and takes both families, and an existing one stays as it is', async (t) => {
+  const fileWith = (more: string) =>
+    readSpec(
+      'cluster.yaml',
+      `version: v1
+peers: [{ name: a, address: "10.0.0.1:8080" }, { name: b, address: "10.0.0.2:8080" }]
+services: [{ name: web, source_peer: a, target_peer: b, routes: [{ dest_cidr: 0.0.0.0/0 }]${more} }]
+`,
+      {},
+    );
+  const file = fileWith('');
+  const [{ service }] = planFor(file, stateOf({ ...file, services: [] })).changes;
+  t.equal(service.on_failure, 'reject');
+  t.same(
+    service.routes.map(({ dest_cidr }) => dest_cidr),
+    ['0.0.0.0/0', '::/0'],
+  );
+  t.same(planFor(file, stateOf({ ...file, services: [service] })).changes, [], 'applied twice');
+  const older = stateOf(fileWith(', on_failure: direct'));
+  t.same(planFor(file, older).changes, [], 'a bypassing service with IPv4 alone');
+  t.match(planFor(fileWith(', on_failure: reject'), older).changes, [{ fields: [{ after: 'reject' }] }]);
 });

@@ -58,6 +58,7 @@ peers:
 services:
   - name: web
     source_peer: london
+    on_failure: direct
     target_peer: paris
     qos: { bandwidth_limit_mbps: ${limit} }
     routes:

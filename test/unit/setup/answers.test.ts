@@ -140,6 +140,7 @@ t.test('the same by hand, and as a file', async (t) => {
         source_peer: 'entry',
         target_peer: 'exit',
         transport_type: 'tcp',
+        on_failure: 'direct',
         routes: [{ priority: 100, dest_cidr: '10.9.0.0/16' }],
       },
     ],
