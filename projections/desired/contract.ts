@@ -257,6 +257,8 @@ export interface DesiredFirewall {
   readonly transparent_exit: boolean;
   /** The host's forward chain decides on the SYN of a forwarded client, as on a UDP datagram. */
   readonly applies_forward_rules?: true;
+  /** The host's forward chain hands packets of the tunnels to a program. Set by src/desired-state. */
+  readonly queues_packets?: true;
   /** A service with `reject` names this host as an exit, so the guard holds back the answers of its servers. */
   readonly guarded_exit?: true;
   /** Present with `guarded_exit`. */
@@ -310,6 +312,8 @@ export interface DesiredTproxyService extends DesiredTreatment {
   readonly spills?: true;
   /** Exit only: this host's forward chain decides on its connections. Set likewise. */
   readonly filtered?: true;
+  /** This host's forward chain hands TCP to a program, so its connections take the tunnel. Set likewise. */
+  readonly inspected?: true;
   readonly bandwidth_limit_mbps: number;
 }
 

@@ -27,6 +27,7 @@ import { createHostPicture } from './host-picture.ts';
 import { createInnerNetworks } from './inner-networks.ts';
 import { createMasqueradeWatch } from './masquerades.ts';
 import { createNetworkRecord } from './network-record.ts';
+import { createQueueWatch } from './packet-queues.ts';
 import type { Peering } from './peering.ts';
 import { createReconciliation } from './reconciliation.ts';
 import { createRuleRecord } from './rule-record.ts';
@@ -86,7 +87,14 @@ export function wireEnforcement(
     localPeer: identity.peerId,
     logger,
   });
+  const queueWatch = createQueueWatch({
+    kernel,
+    clock,
+    ownQueues: () => [engine.listenPort, engine.trialQueue],
+    logger,
+  });
   const desired = createDesired({
+    queued: queueWatch.queued,
     networks,
     inner: inner.networks,
     defaults: inner.defaults,
@@ -225,6 +233,7 @@ export function wireEnforcement(
       });
       if (!settings.observeOnly) await undo.start('guard', guard);
       await undo.start('masquerades', masqueradeWatch);
+      await undo.start('packet queues', queueWatch);
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

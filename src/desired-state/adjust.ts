@@ -10,7 +10,7 @@ import type {
   DesiredTproxyService,
   InnerNetwork,
 } from '../../projections/desired/contract.ts';
-import type { Detours } from './contract.ts';
+import type { Detours, Queued } from './contract.ts';
 import type { KnownNetwork } from './inner-networks.ts';
 import { markOlder, markSpilling, withTunnels } from './tunneled-tcp.ts';
 
@@ -22,6 +22,7 @@ export interface Circumstances {
   readonly defaults?: DefaultRoutes | undefined;
   /** The peers that lack the feature `tunneledTcp`. */
   readonly older?: readonly PeerId[];
+  readonly queued?: Queued;
   readonly clientNetworks?: readonly Cidr[] | undefined;
 }
 
@@ -106,6 +107,7 @@ export const ADJUST: {
     const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);
     return {
       ...firewall,
+      ...(now.queued && { queues_packets: true }),
       ...(services.some((one) => one.tunnels_signed) && { signed_sources: now.clientNetworks ?? [] }),
       services: services.map((service) =>
         service.on_failure === 'direct' && detours.get(service.service_id)?.tcp.fault
@@ -124,11 +126,12 @@ export const ADJUST: {
       if (peer_id === entry.peer_id) return entry;
       return { ...entry, peer_id, standby_peer_ids: exitsOfEntry(entry).filter((exit) => exit !== peer_id) };
     });
+    const spilling = markSpilling(switched, ADJUST.iptun(configured, now));
+    if (!configured('firewall').applies_forward_rules) return { entries: spilling, exits };
+    const inspected = now.queued === 'tcp' && ({ inspected: true } as const);
     return {
-      entries: markSpilling(switched, ADJUST.iptun(configured, now)),
-      exits: configured('firewall').applies_forward_rules
-        ? exits.map((exit) => ({ ...exit, filtered: true }))
-        : exits,
+      entries: inspected ? spilling.map((entry) => ({ ...entry, ...inspected })) : spilling,
+      exits: exits.map((exit) => ({ ...exit, filtered: true, ...inspected })),
     };
   },
 

@@ -70,3 +70,6 @@ export interface ExitWatch {
   /** The exits after the one in use that could not take over. */
   standbyFaults(service: ServiceId): Path['skipped'];
 }
+
+/** The traffic of the tunnels that the host's forward chain hands to a program: established TCP, only other packets, or none. */
+export type Queued = 'tcp' | 'other' | undefined;

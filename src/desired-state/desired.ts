@@ -24,7 +24,7 @@ import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
-import type { Desired, Detours, Observed } from './contract.ts';
+import type { Desired, Detours, Observed, Queued } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';
 import { hubOf, withKept } from './hub.ts';
 
@@ -36,6 +36,7 @@ export interface DesiredDeps {
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
   readonly defaults?: Observed<DefaultRoutes>;
+  readonly queued?: Observed<Queued>;
   /** A clone stops its services, as a suspended license does. */
   readonly isClone?: Observed<boolean>;
 }
@@ -127,12 +128,14 @@ export function createDesired(deps: DesiredDeps): Desired {
         now: Detours,
         inner: readonly InnerNetwork[],
         defaults: DefaultRoutes | undefined,
+        queued: Queued,
       ) => {
         const part = ADJUST[name]((other) => projections.desired(other), {
           suspended,
           detours: now,
           inner,
           defaults,
+          queued,
           older: olderNow,
           clientNetworks: projections.views.peers.get(projections.localPeer)?.client_networks as
             | readonly Cidr[]
@@ -152,6 +155,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,
         name === 'firewall' && projections.desired('firewall').blocked ? deps.defaults?.current() : undefined,
+        deps.queued?.current(),
       );
   }
 
@@ -212,6 +216,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         networks.onChanged(() => listener('firewall')),
         deps.inner?.onChanged(() => listener('firewall')),
         deps.defaults?.onChanged(() => projections.desired('firewall').blocked && listener('firewall')),
+        deps.queued?.onChanged(allChanged),
         isClone?.onChanged(allChanged),
         log.subscribe((events) => {
           if (outlineOf(events).some(({ type }) => type === 'license.state_changed')) allChanged();

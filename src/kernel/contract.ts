@@ -548,6 +548,8 @@ export interface Kernel {
   stop(): Promise<void>;
   /** Probes without lasting effect, and nftables only once. */
   features(): Promise<KernelFeatures>;
+  /** As in `otherFilters`, and cheap enough to poll. */
+  servedQueues(): readonly number[] | undefined;
   /** The tables of iptables-legacy, and the packet queues that programs serve (undefined if the kernel does not tell). */
   otherFilters(): Promise<{
     readonly legacy: readonly NftTable[];

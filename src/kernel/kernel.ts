@@ -158,6 +158,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     },
     flows,
     sysctl,
+    servedQueues: () => servedQueues(addon, netnsPath),
     otherFilters: async () => ({
       legacy: readLegacyRules(addon, netnsPath),
       queues: servedQueues(addon, netnsPath),

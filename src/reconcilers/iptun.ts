@@ -169,6 +169,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       permits.sites?.lists.map((one) => [className(one), one.except]),
       isCapturing(desired.firewall),
       desired.firewall.applies_forward_rules,
+      desired.firewall.queues_packets,
       mss?.clamps,
       shapeOf(classes),
       carriesIpv6(desired),

@@ -192,6 +192,7 @@ const toService = (service: DesiredTproxyService): TproxyService => ({
   ...(service.kept_sources && { keptSources: service.kept_sources }),
   ...(service.spills && { spills: true }),
   ...(service.filtered && { filtered: true }),
+  ...(service.inspected && { inspected: true }),
   limitBitsPerSecond: Math.round(service.bandwidth_limit_mbps * 1e6),
   ...toTreatment(service),
 });
@@ -215,6 +216,7 @@ const describeService = (one: TproxyService): string =>
     one.fullyTransparent ? 'transparent' : '',
     one.spills ? 'overflow to the tunnel' : '',
     one.filtered ? 'forward rules' : '',
+    one.inspected ? 'through the tunnel, for a packet queue' : '',
     one.keptSources ? describeSources(one.keptSources) : '',
     ...(one.masquerades ?? []).map(({ cidr, address }) => `${cidr} as ${address}`),
     one.limitBitsPerSecond > 0 ? `limit ${one.limitBitsPerSecond} bit/s` : '',

@@ -78,6 +78,7 @@ const HOOKS = {
   ],
   forward: [
     ['capture', 'undelivered', BEFORE_RAW, "with filtered bridges, drops the relay's packets while their routing rule is missing"],
+    ['tunnel', 'before_queue', BEFORE_RAW, "with another program's packet queue, takes the tunnel's number out of the mark"],
     ['capture', 'forwarded', BEHIND_FILTERS, "with forward rules, holds a client's SYN for the relay"],
     ['guard', 'forward', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
   ],

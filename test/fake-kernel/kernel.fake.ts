@@ -331,6 +331,7 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
   return {
     nft: guarded('nft', nftOf('self'), enter),
     rt: guarded('rt', ownRt, enter),
+    servedQueues: () => [],
     otherFilters: async () => ({ legacy: [], queues: [] }),
     flows: guarded('flows', flows, enter),
     claims: guarded('claims', { hold }, enter),

@@ -35,6 +35,8 @@ export interface TproxyService extends Treatment {
   readonly spills?: true;
   /** Exit only: this host's forward chain decides on each connection. */
   readonly filtered?: true;
+  /** This host's forward chain hands TCP to a program, so its connections take the tunnel where they can. */
+  readonly inspected?: true;
   /** It does so only for clients in these networks, and refuses the others. */
   readonly keptSources?: readonly string[];
   /** Entry only. */

@@ -78,6 +78,7 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
     avoidsStandby: service.avoidsStandby === true,
     hasTunnel: service.spills === true,
     filtered: service.filtered === true,
+    inspected: service.inspected === true,
   };
   return { ...ends, ...treatment, limitBitsPerSecond, kcp, probed, avoidsUdp: probed && !kcp && avoidsUdp };
 }

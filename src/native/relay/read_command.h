@@ -143,7 +143,7 @@ inline void Read(Fields& in, Masquerade& to) {
 inline void Read(Fields& in, Service& to) {
   in("serviceId", to.id)("peerId", to.peer)("standbyPeerIds", to.standby)("mark", to.mark)("fullyTransparent", to.transparent);
   in("kcp", to.kcp)("probed", to.probed)("avoidsUdp", to.avoids_udp)("limitBitsPerSecond", to.bits_per_second);
-  in("hasTunnel", to.has_tunnel)("filtered", to.filtered);
+  in("hasTunnel", to.has_tunnel)("filtered", to.filtered)("inspected", to.inspected);
   uint8_t traffic_class = 0;
   in("avoidsStandby", to.avoids_standby)("trafficClass", traffic_class).Require("trafficClass", traffic_class < line::kClasses);
   to.traffic_class = static_cast<line::Class>(traffic_class);

@@ -16,10 +16,12 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { isHandedOver } from '../shared/packets.ts';
+import { isHandedOver, matchKind } from '../shared/packets.ts';
 import { FAMILIES, loadAddress } from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
 import type { compileKeptSources } from './kept-sources.ts';
+
+const clearNumber = [loadMeta('mark'), maskRegister(hostWord(~MARK.numberMask >>> 0)), storeMeta('mark')];
 
 /**
  * Other programs choose NAT by single bits of the mark, and a number may have any of those: podman and CNI portmap masquerade for
@@ -27,11 +29,14 @@ import type { compileKeptSources } from './kept-sources.ts';
  */
 const hideNumber: NftRule = {
   comment: 'the NAT of other programs sees no number',
-  expressions: [
-    ...matchMark(MARK.service, MARK.ours),
-    loadMeta('mark'),
-    maskRegister(hostWord(~MARK.numberMask >>> 0)),
-    storeMeta('mark'),
+  expressions: [...matchMark(MARK.service, MARK.ours), ...clearNumber],
+};
+
+/** In its repeat mode, Suricata takes a packet with the mark's bit 0 for one that it has inspected already. */
+export const beforeQueueChain: NftChain = {
+  ...hooked('tunnel', 'before_queue'),
+  rules: [
+    { comment: 'a packet queue sees no number', expressions: [...matchKind(MARK.tunnel), ...clearNumber] },
   ],
 };
 

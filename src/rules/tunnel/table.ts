@@ -77,7 +77,7 @@ import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { earlyChains, lateChains } from './outer-chains.ts';
 import type { Permits } from './permits.ts';
 import { borderShortcuts, choiceShortcuts, leavingShortcuts } from './shortcuts.ts';
-import { postroutingChain } from './source-nat.ts';
+import { beforeQueueChain, postroutingChain } from './source-nat.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
 import { passUnseenAnswers, unseenAnswerChain } from './unseen-answers.ts';
@@ -213,6 +213,7 @@ export function tunnelTemplate(
     ...probeChains,
     ...lateChains(isExit, capturesTcp, sources.onward, leaving.rules),
     ...leaving.chains,
+    ...(desired.firewall.queues_packets ? [beforeQueueChain] : []),
     postroutingChain(sources, applies && isEntry),
     ...classifyChains(classes, toAnotherHost, ahead),
   ];

@@ -49,6 +49,8 @@ struct Service {
   bool has_tunnel = false;
   // Exit only: this host's forward chain decides on its connections.
   bool filtered = false;
+  // This host's forward chain hands TCP to a program, which sees only the connections that take the tunnel.
+  bool inspected = false;
   line::Class traffic_class = line::Class::kNormal;
   // 0 is unlimited.
   uint64_t bits_per_second = 0;

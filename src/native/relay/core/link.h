@@ -152,6 +152,11 @@ struct Link : Pollable {
   std::unique_ptr<Resume> resume;
   // An OPEN that nothing allows here yet. Until it is decided nothing more is read.
   std::unique_ptr<Open> early;
+  // The trial SYN of the present OPEN (ends/trials.h). The serial number is 0 until the first one is sent.
+  struct Trial {
+    uint32_t serial = 0;
+    int64_t begun_at = 0, repeat_at = 0;
+  } trial;
   // The exit has refused the flow and waits for the entry to end it.
   bool refusing = false;
   uint64_t discarded = 0;

@@ -12,6 +12,8 @@ namespace {
 constexpr int64_t kKnownUs = 600ll * 1000 * 1000;
 // About 10 MB.
 constexpr size_t kMostKnown = 65536;
+// Outlasts the windows of usual rate limits, such as the 30 s of `ufw limit`.
+constexpr int64_t kVariesUs = 60ll * 1000 * 1000;
 constexpr int64_t kPruneEveryUs = 60ll * 1000 * 1000;
 // After a SYN has passed, the destination has this long beyond its usual time to accept. That catches the failures that nobody
 // reports in time: a host that is switched off, and a health check that never completes its handshake.
@@ -40,7 +42,7 @@ bool Destinations::Passes(const std::string& destination, int64_t now_us) {
   in_use_.store(true, std::memory_order_relaxed);
   const std::lock_guard lock(mutex_);
   const auto known = known_.find(destination);
-  if (known == known_.end() || now_us >= known->second.until) return false;
+  if (known == known_.end() || now_us >= known->second.until || now_us < known->second.varies_until) return false;
   known->second.until = std::min(known->second.until, now_us + known->second.took_us + kProofUs);
   return true;
 }
@@ -54,12 +56,21 @@ void Destinations::Connected(const Open& open, const ServiceState& service, int6
     for (auto one = known_.begin(); one != known_.end();) one = one->second.until <= now_us ? known_.erase(one) : std::next(one);
   }
   if (known_.size() >= kMostKnown) known_.erase(known_.begin());
-  known_[destination] = {now_us + kKnownUs, now_us - begun_at};
+  const int64_t took_us = now_us - begun_at;
+  Known& known = known_.try_emplace(destination, Known{0, took_us}).first->second;
+  const bool was_repeated = service.counters->filtered && took_us >= known.took_us + kRepeatTrialUs;
+  known = {now_us + kKnownUs, took_us, was_repeated ? now_us + kVariesUs : known.varies_until};
 }
 
-void Destinations::Failed(const Open& open, const ServiceState& service) {
+void Destinations::Failed(const Open& open, const ServiceState& service, int error, int64_t now_us) {
   const std::lock_guard lock(mutex_);
-  known_.erase(DestinationOf(open, service));
+  const auto known = known_.find(DestinationOf(open, service));
+  if (known == known_.end()) return;
+  if (error == kTunnelError) {
+    known->second.until = known->second.varies_until = now_us + kVariesUs;
+  } else {
+    known_.erase(known);
+  }
 }
 
 void Destinations::AddDial(const Open& open) { dials_.Add(ConnectionOf(open)); }

@@ -23,7 +23,7 @@ class Destinations {
   bool Passes(const std::string& destination, int64_t now_us);
   // The outcome of every flow's dial, held or not.
   void Connected(const Open& open, const ServiceState& service, int64_t begun_at, int64_t now_us);
-  void Failed(const Open& open, const ServiceState& service);
+  void Failed(const Open& open, const ServiceState& service, int error, int64_t now_us);
 
   void AddDial(const Open& open);
   void RemoveDial(const Open& open);
@@ -35,6 +35,8 @@ class Destinations {
     // Moves closer when a SYN passes, and away again when the destination accepts.
     int64_t until = 0;
     int64_t took_us = 0;
+    // The exit's firewall has passed some of its SYNs and not others, so each one waits for its own verdict until then.
+    int64_t varies_until = 0;
   };
 
   std::atomic<bool> in_use_{false};

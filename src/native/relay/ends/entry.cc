@@ -39,7 +39,7 @@ void Entry::OnSyns() {
   const size_t most_held = std::clamp<size_t>(capacity_.most_service_flows() / 4, 1, kMostHeld);
   for (Syn& syn : admission_->queue().Read()) {
     const std::shared_ptr<ServiceState> state = directory_.FindByMark(syn.mark);
-    if (state == nullptr) {
+    if (state == nullptr || (syn.forwarded && state->config->inspected && state->config->has_tunnel)) {
       admission_->queue().Pass(syn);
       continue;
     }
@@ -252,7 +252,7 @@ void Entry::OnClosing(Flow* flow, int error) {
     if (flow->open.way.hubs > 0) {
       Junction::Report(flow->fd, error == 0 ? ECONNRESET : error);
     } else if (destinations_.in_use()) {
-      destinations_.Failed(flow->open, *flow->service);
+      destinations_.Failed(flow->open, *flow->service, error, thread_.now());
     } else if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH) {
       // Without a queue the firewall remembers an RST with this mark, and refuses the client's next SYN.
       SetInt(flow->fd, SOL_SOCKET, SO_MARK, kRefusedMark);

@@ -12,6 +12,10 @@ constexpr size_t kMostEarly = 256;
 constexpr int64_t kOpenedUs = 2000, kOpenedCrowdedUs = 10 * 1000;
 // For TypeScript to read the host's firewall.
 constexpr int64_t kOwnVerdictUs = 5000 * 1000;
+// While the client's SYN still waits at the entry, a missing trial only sends it through the tunnel, so the wait is short.
+constexpr int64_t kLateTrialUs = 16 * 1000, kFirstCheckUs = 250;
+// Otherwise the client may be connected already. Its trial is repeated as it would repeat its SYN, and then it is reset.
+constexpr int64_t kLostTrialUs = 20 * 1000 * 1000;
 // Lets the guard tell a dial to a server from a link to a peer (`MARK.dial` of src/rules/state.ts).
 constexpr uint32_t kDialBit = 0x2000;
 
@@ -39,6 +43,7 @@ bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   if (!open.way.empty() && !link->session->resumes) return false;
   if (open.may_spill && !link->session->spills) return false;
   link->number = open.flow;
+  link->trial = {};
   if (ServeOpen(link, &open)) return true;
   const bool allowed = Allowed(link, open);
   if (!capacity_.AdmitEarly(link->peer->id, allowed ? thread_.limits().most_peer_flows : kMostEarly)) {
@@ -47,11 +52,15 @@ bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   }
   link->early = std::make_unique<Open>(std::move(open));
   early_.insert(link);
-  thread_.After(&link->timer, (allowed ? kOwnVerdictUs : kEarlyUs), [this, link] {
+  if (link->trial.serial == 0) RefuseEarlyAfter(link, allowed ? kOwnVerdictUs : kEarlyUs);
+  return true;
+}
+
+void Exit::RefuseEarlyAfter(Link* link, int64_t wait_us) {
+  thread_.After(&link->timer, wait_us, [this, link] {
     RefuseOpen(link, *TakeEarly(link));
     thread_.Queue(link);
   });
-  return true;
 }
 
 std::unique_ptr<Open> Exit::TakeEarly(Link* link) {
@@ -60,11 +69,35 @@ std::unique_ptr<Open> Exit::TakeEarly(Link* link) {
 }
 
 void Exit::ServeEarly() {
-  for (Link* link : LinkSet(early_)) {
-    if (link->dead || link->early == nullptr || !ServeOpen(link, link->early.get())) continue;
-    TakeEarly(link);
-    thread_.Queue(link);
+  for (Link* link : LinkSet(early_)) ServeEarly(link);
+}
+
+void Exit::ServeEarly(Link* link) {
+  if (link->dead || link->early == nullptr || !ServeOpen(link, link->early.get())) return;
+  TakeEarly(link);
+  thread_.Queue(link);
+}
+
+std::optional<bool> Exit::PassesTrial(Link* link, const Open& open) {
+  Link::Trial& trial = link->trial;
+  const int64_t now = thread_.now();
+  if (trial.serial == 0) trial.begun_at = now;
+  Trials::Outcome outcome = trial.serial == 0 ? Trials::Outcome::kMissing : trials_.Check(trial.serial, open);
+  if (outcome == Trials::Outcome::kMissing && now >= trial.repeat_at) {
+    trial.serial = trials_.Send(link->session->peer, open, trial.serial);
+    // The repeats of a burst are spread over a second, or a rate limit would drop them together again.
+    trial.repeat_at = now + kRepeatTrialUs + trial.serial * 618ll % 1000 * 1000;
+    outcome = trials_.Check(trial.serial, open);
   }
+  if (outcome != Trials::Outcome::kMissing) return outcome == Trials::Outcome::kPassed;
+  const int64_t waited = now - trial.begun_at;
+  if (waited >= (open.may_spill ? kLateTrialUs : kLostTrialUs)) return false;
+  thread_.After(&link->timer, std::min({std::max(waited, kFirstCheckUs), kRepeatTrialUs / 4, trial.repeat_at - now}), [this, link] {
+    // Its route may be gone by now.
+    RefuseEarlyAfter(link, kOwnVerdictUs);
+    ServeEarly(link);
+  });
+  return std::nullopt;
 }
 
 void Exit::RefuseOpen(Link* link, const Open& open) {
@@ -115,7 +148,7 @@ const char* Exit::LoopOf(const Open& open, const Ruling& ruling) {
   return ruling.onward != 0 && open.way.hubs >= kMostHubs ? "hubs" : nullptr;
 }
 
-// False while it has to wait: for a route that allows it, for the tunnel's rules, or for the verdict of this host.
+// False while it has to wait: for a route that allows it, for the tunnel's rules, for the verdict of this host, or for its trial.
 bool Exit::ServeOpen(Link* link, Open* given) {
   if (!Allowed(link, *given)) return false;
   if (given->IsLineTest()) {
@@ -132,7 +165,7 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   const std::optional<Ruling> verdict = own_host_.Verdict(*given, rules_.MatchesOwnRoute(*given), thread_.now());
   if (!verdict) return false;
   link->timer.Cancel();
-  Open open = std::move(*given);
+  Open& open = *given;
   const std::shared_ptr<ServiceState> state = directory_.Find(Side::kExit, open.service);
   if (verdict->error != 0) {
     state->counters->refused += 1;
@@ -158,7 +191,10 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   // The client's own SYN then takes the tunnel, and gets the firewall's answer.
   const bool filtered = state->config->filtered && own_host_.Forwards(open.destination, thread_.now());
-  if (filtered && !trials_.Passes(link->session->peer, open)) {
+  const bool inspected = filtered && state->config->inspected;
+  const std::optional<bool> passes = inspected && open.may_spill ? false : filtered ? PassesTrial(link, open) : true;
+  if (!passes) return false;
+  if (!*passes) {
     Refuse(link, kTunnelError);
     return true;
   }
@@ -195,7 +231,8 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   Flow* flow = flows_.Begin(fd, Side::kExit, this, state);
   flow->junction = junction;
-  flow->notes = (crowded ? kNoteCrowded : 0) | (filtered ? kNoteFiltered : 0);
+  // An entry that has accepted this connection early must hold its next SYNs, so that the tunnel can take them.
+  flow->notes = (crowded || (inspected && has_tunnel) ? kNoteCrowded : 0) | (filtered ? kNoteFiltered : 0);
   if (junction == 0) {
     sockaddr_storage local;
     socklen_t length = sizeof local;

@@ -48,6 +48,11 @@ class Exit : public FlowOwner {
   void OnEnded(Flow* flow) override;
   bool Allowed(const Link* link, const Open& open) const;
   bool ServeOpen(Link* link, Open* open);
+  // Serves the link's waiting OPEN if it can be decided now.
+  void ServeEarly(Link* link);
+  void RefuseEarlyAfter(Link* link, int64_t wait_us);
+  // The verdict of this host's forward rules. Without one yet, it has set the link's timer to ask again.
+  std::optional<bool> PassesTrial(Link* link, const Open& open);
   // Null if the flow is in no loop.
   const char* LoopOf(const Open& open, const Ruling& ruling);
   void Opened(Flow* flow);

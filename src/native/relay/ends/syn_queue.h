@@ -18,6 +18,9 @@ constexpr uint32_t kRefusedMark = 0x41a00000, kSpilledMark = 0x41b00000;
 // Errors that send a waiting SYN through the tunnel: a relay is nearly full, or this connection is not for the relay.
 constexpr int kCrowdedError = ENFILE, kTunnelError = EXDEV;
 
+// An exit repeats a lost trial SYN after this time at the earliest (ends/trials.h).
+constexpr int64_t kRepeatTrialUs = 750 * 1000;
+
 struct Syn {
   // The queue's number for the packet.
   uint32_t id = 0;

@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <tuple>
+
 #include "../wire/sockets.h"
 
 namespace arctic::relay {
@@ -26,27 +28,33 @@ void Trials::SetDevice(const std::string& peer, int fd) {
   }
 }
 
-bool Trials::Passes(const std::string& peer, const Open& open) {
+uint32_t Trials::Send(const std::string& peer, const Open& open, uint32_t serial) {
   const std::lock_guard lock(mutex_);
+  while (serial == 0) serial = ++serial_;
   const auto device = devices_.find(peer);
-  if (queue_ == nullptr || device == devices_.end()) return false;
+  if (queue_ == nullptr || device == devices_.end()) return serial;
   uint8_t frame[kVnetHeader + kMaxSynHeaders] = {};
-  const size_t length = kVnetHeader + WriteTrial(open, ++serial_, frame + kVnetHeader);
-  if (write(device->second, frame, length) < 0) return false;
-  const std::string asked = KeyOf(open.destination, open.destination_port);
-  // Late trials may wait before this one.
-  for (bool more = true; more;) {
+  const size_t length = kVnetHeader + WriteTrial(open, serial, frame + kVnetHeader);
+  // A failed write is a lost packet.
+  std::ignore = write(device->second, frame, length);
+  return serial;
+}
+
+Trials::Outcome Trials::Check(uint32_t serial, const Open& open) {
+  const std::lock_guard lock(mutex_);
+  if (queue_ == nullptr) return Outcome::kBarred;
+  const Arrival& own = arrivals_[serial % arrivals_.size()];
+  for (bool more = true; more && own.serial != serial;) {
     const std::vector<Syn> syns = queue_->Read();
-    bool passed = false;
     for (const Syn& syn : syns) {
-      passed = passed || (syn.acknowledged == serial_ && KeyOf(syn.open.destination, syn.open.destination_port) == asked);
+      arrivals_[syn.acknowledged % arrivals_.size()] = {syn.acknowledged, KeyOf(syn.open.destination, syn.open.destination_port)};
       queue_->Drop(syn);
     }
     queue_->Flush();
-    if (passed) return true;
     more = !syns.empty();
   }
-  return false;
+  if (own.serial != serial) return Outcome::kMissing;
+  return own.destination == KeyOf(open.destination, open.destination_port) ? Outcome::kPassed : Outcome::kBarred;
 }
 
 }  // namespace arctic::relay

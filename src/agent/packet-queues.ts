@@ -1,0 +1,73 @@
+/** Follows the packet queues of other programs. The kernel gives no notice when a program begins to serve one, so they are polled. */
+
+import type { Clock } from '../../events/clock.ts';
+import { recurring } from '../../events/recurring.ts';
+import type { Queued } from '../desired-state/contract.ts';
+import { observed } from '../desired-state/observed.ts';
+import { queuedTraffic } from '../host/firewall/queues.ts';
+import { createFirewallReader } from '../host/firewall/reader.ts';
+import type { Kernel } from '../kernel/contract.ts';
+
+export interface QueueWatchDeps {
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'servedQueues' | 'watch'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonic'>;
+  readonly ownQueues: () => readonly number[];
+  readonly logger: Record<'info' | 'warn', (fields: object, text: string) => void>;
+}
+
+const POLL_MS = 1_000;
+/** iptables-legacy gives no notice of a changed rule. */
+const REREAD_MS = 10_000;
+/** After a read of the rules the next one waits this many times as long, because Kubernetes changes its rules all the time. */
+const REST_FACTOR = 20;
+
+export function createQueueWatch({ kernel, clock, ownQueues, logger }: QueueWatchDeps) {
+  const queued = observed<Queued>(undefined);
+  const judge = createFirewallReader({ elements: true }, { kernel, clock });
+  let unwatch: (() => void) | undefined;
+  let looking: Promise<void> | undefined;
+  let lastServed = '';
+  let staleAt = 0;
+  let restsUntil = 0;
+
+  async function look(): Promise<void> {
+    const begun = clock.monotonic();
+    const own = ownQueues();
+    const served = (kernel.servedQueues() ?? []).filter((queue) => !own.includes(queue)).join();
+    if (served === lastServed && (served === '' || begun < Math.max(staleAt, restsUntil))) return;
+    lastServed = served;
+    staleAt = begun + REREAD_MS;
+    const found = served === '' ? undefined : await judge(queuedTraffic);
+    restsUntil = begun + REST_FACTOR * (clock.monotonic() - begun);
+    if (found === 'tcp' && queued.current() !== 'tcp')
+      logger.info({ queues: served }, 'a forward rule hands TCP to a packet queue');
+    queued.set(found);
+  }
+
+  function lookOnce(): Promise<void> {
+    looking ??= look()
+      .catch((error: unknown) => logger.warn({ err: error }, 'could not find the rules with packet queues'))
+      .finally(() => {
+        looking = undefined;
+      });
+    return looking;
+  }
+  const poll = recurring(clock, POLL_MS, () => void lookOnce());
+
+  return {
+    queued,
+    /** The first look ends before the relay starts, so that no connection passes the program after a restart. */
+    async start(): Promise<void> {
+      unwatch = kernel.watch(({ subsystem, overrun }) => {
+        if (overrun || subsystem === 'nftables') staleAt = 0;
+      });
+      await lookOnce();
+      poll.start();
+    },
+    async stop(): Promise<void> {
+      unwatch?.();
+      poll.stop();
+      await looking;
+    },
+  };
+}
