@@ -55,7 +55,11 @@ t.test('a late or dropped trial resets no connection', { timeout: 180_000 }, asy
   const limit = 'type filter hook forward priority 0; tcp flags syn limit rate over 10/second counter drop';
   await sh('exit', `nft 'table inet site { chain limited { ${limit}; }; }'`);
   t.equal(await ask('tcp', 'hello', 20), 'hello', 'behind a rate limit');
-  t.match((await lab.exec('exit', ['nft', 'list table inet site'])).stdout, /packets [1-9]/, 'which dropped SYNs');
+  t.match(
+    (await lab.exec('exit', ['nft', 'list table inet site'])).stdout,
+    /packets [1-9]/,
+    'which dropped SYNs',
+  );
   await sh('exit', 'nft delete table inet site');
 });
 

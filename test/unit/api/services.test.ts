@@ -406,6 +406,8 @@ t.test('a new service rejects, and a new route to all of IPv4 takes IPv6 too', a
   t.equal(await added({ ...v4, priority: 6 }), 1, 'the entry has a route for IPv6');
 
   await harness.send('DELETE', `/v1/services/${id}/routes/3`, { token });
-  await post('/v1/changes', { changes: [{ kind: 'add_routes', service_id: id, routes: [{ ...v4, priority: 7 }] }] });
+  await post('/v1/changes', {
+    changes: [{ kind: 'add_routes', service_id: id, routes: [{ ...v4, priority: 7 }] }],
+  });
   t.equal((await harness.send('GET', `/v1/services/${id}`, { token })).body.route_count, 5);
 });

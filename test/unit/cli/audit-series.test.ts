@@ -61,7 +61,9 @@ t.test('exports and reports across a partition', async (t) => {
   t.teardown(() => rome.close());
   log.append([{ ...agentStarted, entity: log.origin }], SYSTEM);
   log.append(FIRST_PASSES, SYSTEM);
-  const web = JSON.parse((await good('services create --name wéb --target-peer rome --on-failure direct --json')).stdout).id;
+  const web = JSON.parse(
+    (await good('services create --name wéb --target-peer rome --on-failure direct --json')).stdout,
+  ).id;
   for (const network of ['10.20.0.0/24', '10.30.0.0/24', '10.40.0.0/24'])
     await good(`routes add --service wéb --priority 1 --dest-cidr ${network}`);
   const route = log.read({ types: ['route.added'] })[0]?.entity;

@@ -226,7 +226,9 @@ t.test('an older agent makes no change for --dry-run, and every change without i
 
 t.test('reject in one direction names the bypass of the other', async (t) => {
   const { agent, run } = await makeCluster(t);
-  await run(`services create --name back --source-peer paris --target-peer ${agent.log.origin} --on-failure direct`);
+  await run(
+    `services create --name back --source-peer paris --target-peer ${agent.log.origin} --on-failure direct`,
+  );
   const { stderr } = await run('services update web --on-failure reject');
   const [, command = ''] = /service back .*'arctic (.*)'/s.exec(stderr) ?? [];
   t.match(await run(command), { code: 0, stdout: /back.*reject/s });
