@@ -316,6 +316,12 @@ export const CATALOGUE = {
     SiteNetworks,
     'Networks that had left a site are no longer blocked.',
   ),
+  'network.released': row(
+    'config',
+    1,
+    SiteNetworks,
+    'An operator ended the protection of networks that no site has blocked.',
+  ),
   'site.deleted': row('config', 1, SiteDeleted, 'A site was deleted.'),
   'site.layout_set': row(
     'config',

@@ -5,4 +5,4 @@ import type { EventType } from './catalogue.ts';
 export const GATED_VERSION = '2.0.0';
 
 /** The configuration events that 1.11 would store and ignore. No member writes one until all run `GATED_VERSION`. */
-export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([]);
+export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>(['network.released']);

@@ -6,8 +6,10 @@ export const ALL_SITES = 'all';
 /** `all`: branches reach each other through the hub. `hub`: an access rule denies that. */
 export type BranchReach = 'all' | 'hub';
 
-/** Stands in place of a service's name where a gateway blocks a former network of a site. */
-export const BLOCKED_NAME = 'the network has left its site';
+/** Stands in place of a service's name where a host blocks a network that it has protected. */
+export const BLOCKED_NAME = 'the network is blocked until it is released';
+
+export const RELEASE_TYPES: readonly string[] = ['site.networks_released', 'network.released'];
 
 export const MAX_GATEWAYS = 2;
 

@@ -27,7 +27,8 @@ const readSites = (client: Client): Promise<Sites> =>
   requireSites(client).then(() => client.get('/v1/sites'));
 
 async function findSite(client: Client, wanted: string) {
-  const { sites, blocked_networks: blocked } = await readSites(client);
+  const answer = await readSites(client);
+  const [{ sites }, blocked] = [answer, blockedIn(answer)];
   const id = pick('site', wanted, sites);
   return { ...(sites.find((site) => site.id === id) as Site), blocked };
 }
@@ -58,17 +59,21 @@ const layoutText = ({ layout }: Sites): string =>
           (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
 
+const blockedIn = ({
+  blocked_networks = [],
+  remembered_networks = [],
+}: Sites): readonly { readonly cidr: string; readonly site?: string; readonly packets: number | null }[] => [
+  ...blocked_networks,
+  ...remembered_networks,
+];
+
 /** @param known the networks that were blocked before the command */
-function noteBlocked(
-  { terminal }: Context,
-  { blocked_networks = [] }: Sites,
-  known: Sites['blocked_networks'] = [],
-) {
-  const fresh = blocked_networks.filter(({ cidr }) => !known.some((one) => one.cidr === cidr));
+function noteBlocked({ terminal }: Context, sites: Sites, known: readonly { readonly cidr: string }[] = []) {
+  const fresh = blockedIn(sites).filter(({ cidr }) => !known.some((one) => one.cidr === cidr));
   if (fresh.length === 0) return;
   const lines = fresh.map(
     ({ cidr, site, packets }) =>
-      `  ${cidr}, formerly at ${printable(site)}${packets ? `: ${packets} packet${packets === 1 ? '' : 's'} blocked on this host` : ''}`,
+      `  ${cidr}${site ? `, formerly at ${printable(site)}` : ''}${packets ? `: ${packets} packet${packets === 1 ? '' : 's'} blocked on this host` : ''}`,
   );
   terminal.note(
     [
@@ -212,7 +217,6 @@ export const remove: Run = async (context, input) => {
 
 export const release: Run = async (context, input) => {
   const client = await context.client();
-  await requireSites(client, 'blockedNetworks');
   const networks = input.args().flatMap(itemsOf).filter(Boolean);
   const change = { method: 'POST', path: '/v1/sites/release', body: { networks } } as const;
   if (await mayChange(context, input, client, change))

@@ -4,7 +4,7 @@ import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/bran
 import { choiceOf } from '../../events/net/route-choice.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
 import { atOnce } from '../../events/slices.ts';
-import { withBlocked } from '../../projections/effect/blocked.ts';
+import { stillProtected, withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
 import { blockedAfter } from '../../projections/sites/blocked.ts';
@@ -195,7 +195,8 @@ export function routingsOf(
 
 /** @param client undefined while there is no cluster */
 export async function withEffect(client: Client | undefined, state: ClusterState, plan: Plan): Promise<Plan> {
-  const [before, after] = plan.changes.length === 0 ? [[], []] : routingsOf(state, plan);
+  const [before, planned] = plan.changes.length === 0 ? [[], []] : routingsOf(state, plan);
+  const after = stillProtected(before, planned);
   const workOut = (networks: Parameters<typeof effectOf>[2]) => ({
     effect: atOnce(effectOf(before, after, networks)),
   });

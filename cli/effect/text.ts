@@ -1,4 +1,5 @@
 /** An effect on traffic, for a person. */
+
 import {
   EFFECT_KINDS,
   type Effect,
@@ -7,7 +8,9 @@ import {
   type FateChange,
   type RouteUsage,
 } from '../../events/effect.ts';
+import { BLOCKED_NAME } from '../../events/sites.ts';
 import { EFFECT_WORDS, fateText, restLines, subjectText } from '../../events/text/effect-text.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import { sizeText } from '../text/figures.ts';
@@ -90,7 +93,28 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
     ...(hosts === '' ? [] : [`The local networks of ${hosts} are unknown and were not considered.`]),
   ];
   const head = lines.length === 0 && effect.complete ? 'Effect on traffic: none.' : 'Effect on traffic:';
-  return [head, ...lines, ...notes.map((note) => `  ${printable(note)}`)].join('\n');
+  return [head, ...lines, ...notes.map((note) => `  ${printable(note)}`), protectionNote(effect) ?? []]
+    .flat()
+    .join('\n');
+}
+
+/** The effect does not know whether the entry reaches such a network by a default route or by a specific one. */
+function protectionNote({ changes }: Effect): string | undefined {
+  const lost = changes.find(
+    ({ before, after, dest_cidr, protocols }) =>
+      before.hops[0]?.on_failure === 'reject' &&
+      before.hops[0].service.name !== BLOCKED_NAME &&
+      after.hops.length === 0 &&
+      protocols === null &&
+      isPrivate(dest_cidr),
+  );
+  return (
+    lost &&
+    printable(
+      `Note: ${lost.entry.name} keeps a protected network off its default route, so only a specific route carries that traffic. ` +
+        `To end that, run: arctic sites release ${lost.dest_cidr}`,
+    )
+  );
 }
 
 /** One sentence if traffic loses its encryption, or may. */
@@ -108,5 +132,6 @@ export function exposureNote(effect: Effect, now: number): string | undefined {
     return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell for certain.`;
   const more = effect.counts.unencrypted + effect.counts.unguarded - 1;
   const parts = [subjectText(first), ...usageText(first, now), ...(more > 0 ? [`and ${more} more`] : [])];
-  return printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);
+  const note = printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);
+  return [note, protectionNote(effect) ?? []].flat().join('\n');
 }

@@ -163,9 +163,9 @@ export const SITES: Group = {
     {
       name: 'sites release',
       changes: true,
-      summary: 'Stop blocking networks that have left a site.',
+      summary: 'Stop blocking networks that have lost their site or route.',
       description:
-        "When a private network leaves a site, the other sites' gateways keep its traffic off the default route. " +
+        'A host keeps the traffic for every network that it has protected off the default route, also after the network has left its site or its service is deleted. ' +
         'After a release that traffic follows the default route, NOT encrypted.',
       args: [
         {

@@ -47,6 +47,7 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       return data.local_networks.every(isCidr);
     case 'site.networks_blocked':
     case 'site.networks_released':
+    case 'network.released':
       return data.networks.every(isCidr);
     case 'route.choice_set':
       return isChoice(data);

@@ -203,6 +203,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `former networks of site ${name(entity)} blocked: ${d.networks.join(', ')}`,
   'site.networks_released': (d, entity, name) =>
     `former networks of site ${name(entity)} released: ${d.networks.join(', ')}`,
+  'network.released': (d) => `protected networks released: ${d.networks.join(', ')}`,
   'site.deleted': (_, entity, name) => `site ${name(entity)} deleted`,
   'site.layout_set': (d, _, name) =>
     d.hub_id === null

@@ -218,17 +218,23 @@ export interface DesiredAccess extends AccessPolicy {
 /** The ways on which a packet leaves this host if no specific route takes it. */
 export interface DefaultRoutes {
   readonly interfaces: readonly string[];
-  /** The private networks that a route of their own leads through those. */
+  /** The networks that a route of their own leads through those. */
   readonly routed: readonly Cidr[];
 }
 
-/** The networks that have left other sites, and that this gateway keeps off its default routes. */
-export interface BlockedNetworks {
-  readonly networks: readonly Cidr[];
-  /** The networks of sites among them. src/desired-state adds the specific routes. */
-  readonly except: readonly Cidr[];
-  /** Of the default routes. Set by src/desired-state. */
-  readonly interfaces?: readonly string[];
+/** A remote network whose traffic must not follow a default route. */
+export interface ProtectedNetwork {
+  readonly cidr: Cidr;
+  /** Only the traffic from this network is protected. */
+  readonly source?: Cidr;
+}
+
+/** The guard's last check. Among `networks` and `open`, the longest prefix decides, and `open` wins a tie. */
+export interface Protection {
+  readonly networks: readonly ProtectedNetwork[];
+  readonly open: readonly Cidr[];
+  /** Its specific routes outrank both lists. */
+  readonly defaults: DefaultRoutes;
 }
 
 export interface DesiredFirewall {
@@ -263,8 +269,8 @@ export interface DesiredFirewall {
   readonly guarded_exit?: true;
   /** Present with `guarded_exit`. */
   readonly guarded_networks?: GuardedNetworks;
-  /** Absent if there are none. */
-  readonly blocked?: BlockedNetworks;
+  /** Absent if no network is protected. Set by src/desired-state. */
+  readonly protection?: Protection;
   /** The peers at the other end of the services with `reject`. Absent if there are none. */
   readonly guarded_peers?: readonly {
     readonly peer_id: PeerId;

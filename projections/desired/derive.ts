@@ -2,7 +2,6 @@ import type { PeerId } from '../../events/brand.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
 import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
-import { blockedAt } from '../sites/blocked.ts';
 import { matchesOf } from '../sites/matches.ts';
 import type { Views } from '../views.ts';
 import { desiredAccess } from './access.ts';
@@ -42,7 +41,6 @@ export function deriveServices(
   const iptun = deriveIptun(views, relevant, numbers.peers);
   const tproxy = tproxyServices(views, relevant, marks, local);
   const access = desiredAccess(views, local, relevant, iptun);
-  const { networks, except } = blockedAt(views.sites(), views.peers.get(local));
   return {
     interfaces: deriveInterfaces(relevant, marks),
     firewall: {
@@ -53,7 +51,6 @@ export function deriveServices(
       ...partnerSources(views, local, tproxy),
       ...(access && { access }),
       ...(views.peers.get(local)?.forward_rules === 'apply' && { applies_forward_rules: true }),
-      ...(networks.length > 0 && { blocked: { networks: networks.map(({ cidr }) => cidr), except } }),
     },
     tproxy,
     iptun,

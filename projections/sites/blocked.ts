@@ -46,7 +46,7 @@ export const blockedFor = (sites: SitesView, peer: Gateway | undefined): readonl
     ? []
     : sites.blocked.filter(({ site_id }) => site_id !== peer.site_id);
 
-export function blockedAt(sites: SitesView, peer: Gateway | undefined) {
+function blockedAt(sites: SitesView, peer: Gateway | undefined) {
   const networks = blockedFor(sites, peer);
   const index = networkIndex(networks.map(({ cidr }) => cidr));
   const served = servedNetworks(networks.length > 0 ? sites.all : []).map(({ cidr }) => cidr);

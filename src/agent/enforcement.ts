@@ -1,6 +1,6 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 
-import type { PeerId, ServiceId } from '../../events/brand.ts';
+import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
@@ -8,11 +8,13 @@ import { calling } from '../../events/slices.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover, type FailoverDeps } from '../desired-state/failover.ts';
+import { blockingNetwork } from '../desired-state/protected-networks.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import { createOutages } from '../engines/tproxy/outages.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import { createSuspects } from '../host/firewall/suspects.ts';
 import { createGuardKeeper } from '../host/guard-keeper.ts';
+import { readSavedGuard } from '../host/saved-guard.ts';
 import { createTunneledCounts } from '../host/tunneled-counts.ts';
 import { createCountedOutcomes } from '../outcomes/counted.ts';
 import { createFailedOutcomes } from '../outcomes/failed.ts';
@@ -29,6 +31,7 @@ import { createMasqueradeWatch } from './masquerades.ts';
 import { createNetworkRecord } from './network-record.ts';
 import { createQueueWatch } from './packet-queues.ts';
 import type { Peering } from './peering.ts';
+import { createProtectedNetworks } from './protected-networks.ts';
 import { createReconciliation } from './reconciliation.ts';
 import { createRuleRecord } from './rule-record.ts';
 
@@ -93,11 +96,12 @@ export function wireEnforcement(
     ownQueues: () => [engine.listenPort, engine.trialQueue],
     logger,
   });
+  const protection = createProtectedNetworks({ log, projections });
   const desired = createDesired({
     queued: queueWatch.queued,
     networks,
     inner: inner.networks,
-    defaults: inner.defaults,
+    guarded: { networks: protection.state, defaults: inner.defaults },
     isClone,
     clock,
     log,
@@ -111,6 +115,7 @@ export function wireEnforcement(
     log,
     desired,
     logger,
+    protection: { saved: protection.saved, former: protection.former },
     bootstrapped: () => views.cluster().cluster_id !== undefined,
     onReleased: (): void => void reconcilers.applied('firewall'),
   });
@@ -123,7 +128,7 @@ export function wireEnforcement(
   const reconcilers = createReconciliation(settings, {
     masquerades: masqueradeWatch.masquerades,
     findMasquerades: masqueradeWatch.catchUp,
-    keepsGuard: () => guard.facts().kept,
+    keepsGuard: guard.isKept,
     isIdle: core.activity.isIdle,
     clock,
     random,
@@ -214,6 +219,8 @@ export function wireEnforcement(
         unrouted: guarded_exit ? inner.unrouted() : [],
       };
     },
+    blockingNetwork: (destination: Cidr, source: Cidr | undefined) =>
+      blockingNetwork(protection.state.current(), destination, source)?.cidr,
     tunneledConnections: createTunneledCounts(kernel.nft, () => desired.part('iptun')),
     networks: networks.current,
     interfaces: picture.interfaces,
@@ -231,7 +238,11 @@ export function wireEnforcement(
         if (name === 'peers' || name === 'firewall') inner.follow();
         if (name === 'interfaces') void reconcilers.applied('network').then(core.host.refresh);
       });
-      if (!settings.observeOnly) await undo.start('guard', guard);
+      // A file that cannot be read has been reported with the attempt to load it.
+      const saved = await readSavedGuard(settings.configDir).catch(() => undefined);
+      protection.start(saved?.protection);
+      undo.add('protected networks', protection.stop);
+      if (!settings.observeOnly) await undo.start('guard', { ...guard, start: () => guard.start(saved) });
       await undo.start('masquerades', masqueradeWatch);
       await undo.start('packet queues', queueWatch);
       await reconcilers.start();

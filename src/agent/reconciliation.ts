@@ -48,7 +48,7 @@ export interface ReconciliationDeps {
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
-/** The longest time for which a failing firewall holds up the TCP engine. It stays below CONFIGURE_LIMIT_MS of handover.ts. */
+/** The longest time for which a failing firewall holds up an engine. It stays below CONFIGURE_LIMIT_MS of handover.ts. */
 const FIREWALL_WAIT_MS = 5_000;
 /** The same for the tunnel. A peer's connection waits 5 s for its verdict. */
 const TUNNEL_WAIT_MS = 3_000;
@@ -78,13 +78,14 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
   const pathsOf = deps.enginePaths.to;
+  const awaitFirewall = () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]);
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
     access: () => desired.part('firewall').access,
     masquerades: deps.masquerades.current,
     engine,
     desired: () => desired.part('tproxy'),
-    awaitFirewall: () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]),
+    awaitFirewall,
     awaitTunnel: () => Promise.race([reconcilers.applied('iptun'), pause(TUNNEL_WAIT_MS)]),
     endpointOf: endpointFor('tproxy_port'),
     apiPortOf: (peer) => deps.gossip.apiPort(peer, dataEndpointOf(peer)?.host ?? ''),
@@ -172,6 +173,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
               engine: tunnel,
               routeTable: settings.routeTable,
               trialQueue: engine.trialQueue,
+              awaitFirewall,
               firewallOwner: settings.firewallOwner,
               desired: () => ({
                 iptun: desired.part('iptun'),

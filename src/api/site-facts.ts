@@ -91,13 +91,6 @@ function undeclaredNetworks(
 /** A branch reports only the problems of its own site. */
 export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const { all, layout, blocked, nameOf } = views.sites();
-  const unaware = (blocked.length > 0 ? views.peers.list() : []).filter(
-    (peer) =>
-      peer.site_id &&
-      peer.id !== host.id &&
-      isMember(peer) &&
-      !supports(peer.agent_version, 'blockedNetworks'),
-  );
   const owned = ownedNetworks(ownersIn(views));
   const own = all.find(({ gateways }) => gateways.includes(host.id));
   const isFull = views.peers.get(host.id)?.role === undefined;
@@ -125,7 +118,6 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
       .map(({ cidr, site_id }) => ({
         cidr,
         site: nameOf(site_id) ?? site_id,
-        unaware: unaware.flatMap((peer) => (peer.site_id === site_id ? [] : peer.name)),
       })),
     masqueraded: (own?.local_networks ?? []).filter((cidr) =>
       host.masqueraded?.some((one) => overlaps(one, cidr)),

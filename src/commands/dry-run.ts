@@ -1,6 +1,6 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
-import { routingWithBlocked } from '../../projections/effect/blocked.ts';
+import { routingWithBlocked, stillProtected } from '../../projections/effect/blocked.ts';
 import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
@@ -37,5 +37,6 @@ export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<Dr
   const [was, is] = routed.every(({ type }) => OF_NETWORKS.includes(type))
     ? sitesNearChange(views, staged.views)
     : [];
-  return new DryRun(events.length, routingWithBlocked(views, was), routingWithBlocked(staged.views, is));
+  const before = routingWithBlocked(views, was);
+  return new DryRun(events.length, before, stillProtected(before, routingWithBlocked(staged.views, is)));
 }

@@ -4,11 +4,11 @@ import type { Cidr, PeerId } from '../../events/brand.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
 import type {
-  DefaultRoutes,
   DesiredName,
   DesiredServices,
   DesiredTproxyService,
   InnerNetwork,
+  Protection,
 } from '../../projections/desired/contract.ts';
 import type { Detours, Queued } from './contract.ts';
 import type { KnownNetwork } from './inner-networks.ts';
@@ -19,7 +19,7 @@ export interface Circumstances {
   readonly suspended: boolean;
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
-  readonly defaults?: DefaultRoutes | undefined;
+  readonly protection?: Protection | undefined;
   /** The peers that lack the feature `tunneledTcp`. */
   readonly older?: readonly PeerId[];
   readonly queued?: Queued;
@@ -85,23 +85,14 @@ function withInner(firewall: DesiredServices['firewall'], all: Circumstances['in
   };
 }
 
-function withDefaults(firewall: DesiredServices['firewall'], defaults: DefaultRoutes | undefined) {
-  const { blocked } = firewall;
-  if (blocked === undefined || defaults === undefined) return firewall;
-  const except = [
-    ...new Set([...blocked.except, ...defaults.routed.filter(networkIndex(blocked.networks).overlaps)]),
-  ];
-  return { ...firewall, blocked: { ...blocked, except, interfaces: defaults.interfaces } };
-}
-
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];
 } = {
   interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
 
   firewall(configured, now) {
-    const { suspended, detours, inner, defaults } = now;
-    const firewall = withDefaults(withInner(configured('firewall'), inner), defaults);
+    const { suspended, detours, inner, protection } = now;
+    const firewall = { ...withInner(configured('firewall'), inner), ...(protection && { protection }) };
     if (suspended) return { ...firewall, guard_only: true };
     const [{ entries }, iptun] = [configured('tproxy'), ADJUST.iptun(configured, now)];
     const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);

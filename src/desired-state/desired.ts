@@ -12,6 +12,7 @@ import type {
   DesiredState,
   DesiredTproxy,
   InnerNetwork,
+  Protection,
 } from '../../projections/desired/contract.ts';
 import { declaredAt } from '../../projections/desired/declared-networks.ts';
 import { DESIRED_NAMES } from '../../projections/desired/derive.ts';
@@ -27,6 +28,7 @@ import { ADJUST, exitsOfEntry } from './adjust.ts';
 import type { Desired, Detours, Observed, Queued } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';
 import { hubOf, withKept } from './hub.ts';
+import { type Protected, protectionOf } from './protected-networks.ts';
 
 export interface DesiredDeps {
   readonly clock: Pick<Clock, 'now'>;
@@ -35,7 +37,7 @@ export interface DesiredDeps {
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
-  readonly defaults?: Observed<DefaultRoutes>;
+  readonly guarded?: { readonly networks: Observed<Protected>; readonly defaults: Observed<DefaultRoutes> };
   readonly queued?: Observed<Queued>;
   /** A clone stops its services, as a suspended license does. */
   readonly isClone?: Observed<boolean>;
@@ -96,7 +98,8 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
 
 /** The configured state of the projections, adjusted to the license and to this host's observations. */
 export function createDesired(deps: DesiredDeps): Desired {
-  const { clock, log, projections, detours, isClone, networks } = deps;
+  const { clock, log, projections, detours, isClone, networks, guarded } = deps;
+  const protectionFor = memoLast(protectionOf);
   const covering = new CoveringRoutes();
   const routes = routesWork(deps, covering);
 
@@ -127,14 +130,14 @@ export function createDesired(deps: DesiredDeps): Desired {
         suspended: boolean,
         now: Detours,
         inner: readonly InnerNetwork[],
-        defaults: DefaultRoutes | undefined,
+        protection: Protection | undefined,
         queued: Queued,
       ) => {
         const part = ADJUST[name]((other) => projections.desired(other), {
           suspended,
           detours: now,
           inner,
-          defaults,
+          protection,
           queued,
           older: olderNow,
           clientNetworks: projections.views.peers.get(projections.localPeer)?.client_networks as
@@ -154,7 +157,9 @@ export function createDesired(deps: DesiredDeps): Desired {
         isClone?.current() || isSuspended(projections.views, clock.now()),
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,
-        name === 'firewall' && projections.desired('firewall').blocked ? deps.defaults?.current() : undefined,
+        name === 'firewall' && guarded
+          ? protectionFor(guarded.networks.current(), guarded.defaults.current())
+          : undefined,
         deps.queued?.current(),
       );
   }
@@ -215,7 +220,10 @@ export function createDesired(deps: DesiredDeps): Desired {
         detours.onChanged(allChanged),
         networks.onChanged(() => listener('firewall')),
         deps.inner?.onChanged(() => listener('firewall')),
-        deps.defaults?.onChanged(() => projections.desired('firewall').blocked && listener('firewall')),
+        guarded?.networks.onChanged(() => listener('firewall')),
+        guarded?.defaults.onChanged(
+          () => guarded.networks.current().blocked.length > 0 && listener('firewall'),
+        ),
         deps.queued?.onChanged(allChanged),
         isClone?.onChanged(allChanged),
         log.subscribe((events) => {

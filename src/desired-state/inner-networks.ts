@@ -6,7 +6,7 @@
 import type { Cidr } from '../../events/brand.ts';
 import { familyOf } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
 import type { DefaultRoutes, Hop, InnerNetwork } from '../../projections/desired/contract.ts';
 import { EVERYWHERE } from '../../projections/desired/guarded-routes.ts';
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
@@ -182,10 +182,7 @@ export function defaultRoutes(
   const now = hops.flatMap((one) => (isDefault(one.cidr) ? one.interface : []));
   const last = now.length > 0 ? [] : [...before.interfaces, ...known.flatMap(({ outer }) => outer)];
   const interfaces = sorted([...now, ...uplinks, ...last]);
-  const specific = hops.filter(
-    ({ cidr, interface: name }) =>
-      interfaces.includes(name) && !isDefault(cidr) && PRIVATE.some((range) => overlaps(range, cidr)),
-  );
+  const specific = hops.filter(({ cidr, interface: name }) => interfaces.includes(name) && !isDefault(cidr));
   return { interfaces, routed: sorted(specific.map(({ cidr }) => cidr)) };
 }
 

@@ -644,7 +644,7 @@ export interface SpoofedPackets extends CountedPackets {
   readonly interface: string;
 }
 
-/** Packets to a network that has left a site. */
+/** Packets to a protected network that no site and no route has now. */
 export interface BlockedPackets extends CountedPackets {
   readonly cidr: string;
 }
@@ -710,12 +710,8 @@ export interface SiteFacts {
   /** Networks of other sites that lie in a network of this gateway, such as its modem's. */
   readonly clashes: readonly Record<'site' | 'cidr' | 'device' | 'local', string>[];
   readonly undeclared: readonly UndeclaredNetwork[];
-  /** The networks that have left a site. `unaware`: the gateways that are too old to block them. */
-  readonly blocked: readonly {
-    readonly cidr: string;
-    readonly site: string;
-    readonly unaware: readonly string[];
-  }[];
+  /** The networks that have left a site. */
+  readonly blocked: readonly { readonly cidr: string; readonly site: string }[];
   /** The local networks of this site that this host masquerades, so that they do reach other sites. */
   readonly masqueraded: readonly string[];
   readonly overlaps: readonly Record<

@@ -1,4 +1,4 @@
-/** Sums up the packets that the guard has counted in its maps (rules/guard/arrivals.ts and blocked-networks.ts). */
+/** Sums up the packets that the guard has counted in its maps (rules/guard/arrivals.ts and protected-networks.ts). */
 import type { Cidr } from '../../events/brand.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { blockedAround } from '../../projections/sites/blocked.ts';
@@ -6,7 +6,7 @@ import type { BlockedPackets, CountedPackets, SpoofedPackets } from '../health/f
 import type { IpFamily, Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
 import { spoofedMap } from '../rules/guard/arrivals.ts';
-import { blockedMap } from '../rules/guard/blocked-networks.ts';
+import { blockedMap } from '../rules/guard/protected-networks.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
 import { FAMILIES } from '../rules/shared/select.ts';
 import { readSample } from '../rules/shared/tally.ts';

@@ -3,7 +3,7 @@
  * file then stay as they are. That ends when the log has caught up, or when an operator makes a change on this host.
  */
 
-import type { PeerId } from '../../events/brand.ts';
+import type { Cidr, PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
@@ -24,13 +24,14 @@ import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
 import { exitsIpv6 } from '../rules/tunnel/desired.ts';
 import { createGuardCounts } from './guard-counts.ts';
-import { hasGuard, loadSavedGuard, readSavedGuard, saveGuard } from './saved-guard.ts';
+import { hasGuard, loadSavedGuard, type SavedGuard, type SavedProtection, saveGuard } from './saved-guard.ts';
 
 export interface GuardKeeperDeps {
   readonly clock: Clock;
   readonly kernel: Pick<Kernel, 'nft' | 'features'>;
   readonly log: Pick<Log, 'origin' | 'versionVector' | 'read' | 'check' | 'subscribe'>;
   readonly desired: Desired;
+  readonly protection: { saved(): SavedProtection; former(): readonly Cidr[] };
   readonly bootstrapped: () => boolean;
   /** The guard follows the log again. */
   readonly onReleased: () => void;
@@ -90,6 +91,7 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       desired.digest('firewall'),
       log.versionVector(),
     ];
+    const protection = deps.protection.saved();
     const recordsIpv6 =
       firewall.guarded_exit === true &&
       (exitsIpv6(desired.part('tproxy')) || (await hasIpv6Records(kernel.nft)));
@@ -99,7 +101,12 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
     facts = { ...facts, full: records.some(({ elements }) => elements.length >= NEARLY_FULL) };
     if (records.length > 0) reviewAfter(REVIEW_MS);
     const content = frame
-      ? [digest, recordsIpv6, ...records.map(({ elements }) => elements.map(({ key }) => key))].join()
+      ? [
+          digest,
+          recordsIpv6,
+          JSON.stringify(protection),
+          ...records.map(({ elements }) => elements.map(({ key }) => key)),
+        ].join()
       : '';
     if (content === saved) return;
     const marks = new Map(firewall.services.map(({ service_id, mark }) => [service_id, hostWord(mark)]));
@@ -108,7 +115,7 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       (await inSlices(
         wholeTable(frame, routeMaps(firewall.classes, marks, undefined, commentsOf(firewall.services))),
       ));
-    await saveGuard(configDir, table && { vector, table });
+    await saveGuard(configDir, table && { vector, table, protection });
     saved = content;
   }
 
@@ -127,13 +134,13 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
     if (desired.part('firewall').guarded_exit)
       facts = { ...facts, spoofed: await counts.spoofed().catch(() => facts.spoofed ?? []) };
     else facts = { ...facts, spoofed: [] };
-    const networks = desired.part('firewall').blocked?.networks;
+    const former = deps.protection.former();
     facts = {
       ...facts,
-      blocked: networks ? await counts.blocked(networks).catch(() => facts.blocked ?? []) : [],
+      blocked: former.length > 0 ? await counts.blocked(former).catch(() => facts.blocked ?? []) : [],
     };
     restUntil = begun + Math.min(REVIEW_MS, REST_FACTOR * (clock.monotonic() - begun));
-    if (awaited !== undefined || facts.unsaved !== undefined || networks) reviewAfter(REVIEW_MS);
+    if (awaited !== undefined || facts.unsaved !== undefined || former.length > 0) reviewAfter(REVIEW_MS);
   }
 
   function reviewAfter(ms: number): void {
@@ -148,12 +155,19 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
   }
 
   return {
-    facts: (): GuardFacts => ({ ...facts, kept: awaited !== undefined }),
+    facts(): GuardFacts {
+      const counted = new Map(facts.blocked?.map((one) => [one.cidr, one]));
+      const blocked = deps.protection
+        .former()
+        .map((cidr) => counted.get(cidr) ?? { cidr, packets: 0, sample: undefined });
+      return { ...facts, blocked, kept: awaited !== undefined };
+    },
+    isKept: (): boolean => awaited !== undefined,
 
-    async start(): Promise<void> {
+    async start(file: SavedGuard | undefined): Promise<void> {
       hasLabels = (await kernel.features()).ctLabels;
       // A guard that an older agent left has no file.
-      const vector = (await readSavedGuard(configDir).catch(() => undefined))?.vector ?? {};
+      const vector = file?.vector ?? {};
       const isThere = await hasGuard(kernel.nft);
       isRestoring = REPLACES_LOG.includes(
         log.read({ types: [...REPLACES_LOG, 'log.resumed'] }).at(-1)?.type ?? '',

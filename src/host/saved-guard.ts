@@ -8,14 +8,24 @@ import { dirname, join, resolve } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
 import type { VersionVector } from '../../events/log/contract.ts';
 import { asOwner } from '../../events/log/owner.ts';
+import { isCidr } from '../../events/net/cidr.ts';
+import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { fileRefusal } from '../identity/private-file.ts';
 import type { Nft, NftTable } from '../kernel/contract.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
+
+export interface SavedProtection {
+  readonly networks: readonly ProtectedNetwork[];
+  /** The IDs of the releases that the list has had. */
+  readonly releases: readonly string[];
+}
 
 export interface SavedGuard {
   /** The changes that the log held. */
   readonly vector: VersionVector;
   readonly table: NftTable;
+  /** Absent in a file of 1.11 or earlier. */
+  readonly protection?: SavedProtection | undefined;
 }
 
 const FORMAT = 1;
@@ -30,14 +40,21 @@ const unusable = (configDir: string, error: unknown): ArcticError =>
     `cannot load the guard from ${guardPath(configDir)}: ${error instanceof Error ? error.message : error}. Start the agent, which writes the file again.`,
   );
 
+const isProtection = (saved: SavedProtection | undefined): boolean =>
+  saved === undefined ||
+  (Array.isArray(saved.releases) &&
+    saved.networks.every(({ cidr, source = cidr }) => isCidr(cidr) && isCidr(source)));
+
 /** Undefined if there is no file. */
 export async function readSavedGuard(configDir: string): Promise<SavedGuard | undefined> {
   try {
     const path = guardPath(configDir);
-    const { format, vector, chains, sets } = JSON.parse(asOwner(path, () => readFileSync(path, 'utf8')));
-    if (format !== FORMAT || !Array.isArray(chains) || !Array.isArray(sets))
+    const { format, vector, protection, chains, sets } = JSON.parse(
+      asOwner(path, () => readFileSync(path, 'utf8')),
+    );
+    if (format !== FORMAT || !Array.isArray(chains) || !Array.isArray(sets) || !isProtection(protection))
       throw new Error('unknown format');
-    return { vector: { ...vector }, table: { ...GUARD_TABLE, chains, sets } };
+    return { vector: { ...vector }, protection, table: { ...GUARD_TABLE, chains, sets } };
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
     throw unusable(configDir, error);
@@ -60,9 +77,9 @@ export async function loadSavedGuard(nft: Nft, configDir: string): Promise<'load
   return 'loaded';
 }
 
-function* jsonParts({ vector, table: { chains, sets } }: SavedGuard): Generator<string> {
+function* jsonParts({ vector, protection, table: { chains, sets } }: SavedGuard): Generator<string> {
   const opened = (head: object, list: string): string => `${JSON.stringify(head).slice(0, -1)},"${list}":[`;
-  yield opened({ format: FORMAT, vector, chains }, 'sets');
+  yield opened({ format: FORMAT, vector, protection, chains }, 'sets');
   for (const [index, { elements, ...head }] of sets.entries()) {
     yield `${index > 0 ? ',' : ''}${opened(head, 'elements')}`;
     for (let at = 0; at < elements.length; at += ELEMENTS_PER_WRITE) {

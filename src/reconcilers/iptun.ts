@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../events/clock.ts';
 import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
@@ -75,6 +76,8 @@ export interface IptunDeps {
   readonly pause: (ms: number) => Promise<void>;
   /** The packet queue of the relay's trial SYNs. */
   readonly trialQueue?: number;
+  /** Resolves once the firewall has applied the log, or has had its time. */
+  readonly awaitFirewall?: () => Promise<unknown>;
 }
 
 export interface ObservedIptun extends ObservedDevices {
@@ -113,6 +116,7 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
   let kept = NOTHING_KEPT;
   /** As last observed. */
   let addresses: readonly Address[] = [];
+  let awaitedGuard: unknown;
   let hasSwept = false;
   let owned: boolean | undefined;
   let features: KernelFeatures | undefined;
@@ -350,6 +354,10 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
     /** Device, route and rule are added before the table and removed after it, so that every mark has a route. */
     async apply(planned) {
       const { desired, observed, config, meanwhile } = planned;
+      // The reply to a decrypted packet would leave unencrypted until the guard knows its client.
+      const guard = [desired.firewall.guarded_peers, desired.firewall.guarded_networks];
+      if (guard.some(Boolean) && !isDeepStrictEqual(guard, awaitedGuard)) await deps.awaitFirewall?.();
+      awaitedGuard = guard;
       faults = await engine.configure(meanwhile, { keepsDevices: observed === undefined });
       if (observed === undefined) await applyTable(planned);
       else {

@@ -5,6 +5,7 @@ import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { checkNetwork, familyOf } from '../../../events/net/cidr.ts';
+import { isWithin } from '../../../events/net/route-choice.ts';
 import { inSlices, type Work } from '../../../events/slices.ts';
 import { denialText } from '../../../events/text/access-text.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
@@ -282,9 +283,16 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       at && !foundThen?.local ? (await work(verdictsAt(log, services, at))).get(idThen ?? '') : undefined;
     const recorded = takenThen ?? (ofService && withoutLocal(ofService));
     const isFuture = at !== undefined && 'first' in at && at.first > clock.now() + MAX_SKEW_MS;
-    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(foundThen));
+    const verdictThen = at && (recorded ? (isFuture ? NOT_YET : recorded) : unrouted(foundThen?.blocked));
     const { head } = log;
     const found = await work(lookUpRoute(views, log.origin, traffic, networks));
+    const kept =
+      found.winner || found.local ? undefined : agent?.blockingNetwork?.(traffic.destination, traffic.source);
+    const block =
+      found.blocked ??
+      (kept && !networks.some(({ cidr }) => isWithin(traffic.destination, cidr))
+        ? { cidr: kept }
+        : undefined);
     const taking = at ? undefined : await serviceIn(views, networks, found);
     const now = routingOf(source, found, head, contested, accessIn(views, found));
     const chain =
@@ -305,10 +313,10 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
         verdictThen ??
         (agent && taking
           ? withoutLocal(servicesNow(agent)(taking).verdict)
-          : (takenIn(found) ?? unrouted(found))),
+          : (takenIn(found) ?? unrouted(block))),
       now,
       service: agent && found.winner ? brief(serviceResource(agent, found.winner.service)) : null,
-      local: found.local ? localText(found.local) : found.blocked ? unrouted(found).text : null,
+      local: found.local ? localText(found.local) : block ? unrouted(block).text : null,
       ...chain,
     };
   });
@@ -326,9 +334,10 @@ const localText = ({ cidr, network }: SparedPart): string =>
     ? `${cidr} is a client network of this host`
     : `${cidr} on ${network.interface} is a ${cidr === network.cidr ? 'network' : 'next hop'} of this host`;
 
-function unrouted({ blocked }: Partial<Lookup> = {}): typeof UNROUTED {
+function unrouted(blocked: { readonly cidr: string; readonly site?: string } | undefined): typeof UNROUTED {
   if (blocked === undefined) return UNROUTED;
-  const text = `rejected, unless this host has a specific route: ${blocked.cidr} has left site ${blocked.site}, and is blocked until 'arctic sites release'`;
+  const why = blocked.site === undefined ? 'is protected' : `has left site ${blocked.site}`;
+  const text = `rejected, unless this host has a specific route: ${blocked.cidr} ${why}, and is blocked until 'arctic sites release'`;
   return { ...UNROUTED, traffic: 'refused', text };
 }
 

@@ -2,6 +2,8 @@ import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Work } from '../../../events/slices.ts';
+import { inSlices } from '../../../events/slices.ts';
+import { networksEverNamed } from '../../../projections/history/named-networks.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
@@ -65,6 +67,9 @@ export function siteEndpoints(app: App, context: ApiContext): void {
         site: nameOf(one.site_id) ?? one.site_id,
         packets: counts.get(one.cidr) ?? null,
       })),
+      remembered_networks: [...counts].flatMap(([cidr, packets]) =>
+        blocked.some((one) => one.cidr === cidr) ? [] : { cidr, packets },
+      ),
     };
   }
 
@@ -122,7 +127,12 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     });
 
   app.post('/v1/sites/release', { schema: { body: ReleaseNetworksBody } }, async (request) => {
-    await change(request, ({ views: now, add }, at) => add(releaseEvents(now, request.body.networks, at)));
+    const named = await inSlices(networksEverNamed(context.log));
+    const wasProtected = (cidr: string) =>
+      named.has(cidr) || (context.guardFacts().blocked ?? []).some((one) => one.cidr === cidr);
+    await change(request, ({ views: now, add }, at) =>
+      add(releaseEvents(now, request.body.networks, at, wasProtected)),
+    );
     return listed();
   });
 

@@ -87,6 +87,21 @@ export const Sites = Type.Object(
       description: 'Null unless the sites are connected.',
     }),
     sites: Type.Array(Site),
+    remembered_networks: Type.Optional(
+      Type.Array(
+        Type.Object(
+          {
+            cidr: CidrText,
+            packets: Type.Integer({ minimum: 0, description: 'Blocked since the agent started.' }),
+          },
+          strict,
+        ),
+        {
+          description:
+            'The other networks that this host has protected, and keeps off its default routes until they are released.',
+        },
+      ),
+    ),
     blocked_networks: Type.Optional(
       Type.Array(
         Type.Object(
@@ -180,6 +195,11 @@ export const ConnectSitesBody = Type.Object(
 );
 export const SharedAddressBody = Type.Object({ held: Type.Boolean() }, strict);
 export const ReleaseNetworksBody = Type.Object(
-  { networks: Type.With(Networks, { minItems: 1, description: 'Each must be one of `blocked_networks`.' }) },
+  {
+    networks: Type.With(Networks, {
+      minItems: 1,
+      description: 'Each must be one of `blocked_networks`, or of the `remembered_networks` of any host.',
+    }),
+  },
   strict,
 );

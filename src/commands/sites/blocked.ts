@@ -1,4 +1,5 @@
 /** The events that block and release the networks that have left their sites. */
+import type { Cidr } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { blockedAfter } from '../../../projections/sites/blocked.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
@@ -30,17 +31,32 @@ export function blockEvents(before: Views, after: Views): readonly AnyNewEvent[]
   ];
 }
 
-export function releaseEvents(views: Views, given: readonly string[], context: DecisionContext) {
+/** @param wasProtected whether a host may remember the network, although no site's block lists it */
+export function releaseEvents(
+  views: Views,
+  given: readonly string[],
+  context: DecisionContext,
+  wasProtected: (cidr: Cidr) => boolean,
+): readonly AnyNewEvent[] {
   requireChangeable(views, context);
-  const { blocked } = views.sites();
-  const released = given.map((text, at) => {
+  const { blocked, layout, all } = views.sites();
+  const [ofSites, others] = [new Set<BlockedNetwork>(), new Set<Cidr>()];
+  for (const [at, text] of given.entries()) {
     const cidr = networkCidr(text, `/networks/${at}`);
+    const refusal = (why: string, remedy: string) =>
+      invalid(`/networks/${at}`, `cannot release ${cidr}: ${why}. Nothing was changed. ${remedy}`);
     const found = blocked.find((one) => one.cidr === cidr);
-    if (found !== undefined) return found;
-    throw invalid(
-      `/networks/${at}`,
-      `cannot release ${cidr}: it is not among the blocked networks. Nothing was changed. To see them, run 'arctic sites list'.`,
-    );
-  });
-  return eventsOf('site.networks_released', [...new Set(released)]);
+    const owner = layout && all.find(({ networks }) => networks.includes(cidr));
+    if (found) ofSites.add(found);
+    else if (owner) throw refusal(`it is a network of site ${owner.name}`, 'First remove it from that site.');
+    else if (wasProtected(cidr)) others.add(cidr);
+    else throw refusal('it is not among the blocked networks', "To see them, run 'arctic sites list'.");
+  }
+  const entity = views.cluster().cluster_id ?? '';
+  return [
+    ...eventsOf('site.networks_released', [...ofSites]),
+    ...(others.size > 0
+      ? [{ type: 'network.released' as const, entity, data: { networks: [...others] } }]
+      : []),
+  ];
 }

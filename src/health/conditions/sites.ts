@@ -70,30 +70,32 @@ function incomplete({
   };
 }
 
-function blocked(
-  { cidr, site, unaware }: SiteFacts['blocked'][number],
-  counted: CountedPackets | undefined,
-): Instance {
+function blocked(cidr: string, site: string | undefined, counted: CountedPackets | undefined): Instance {
   const { packets = 0, sample } = counted ?? {};
   const example = sample ? `, such as one from ${sample.source} to ${sample.destination}` : '';
   return {
     subject: cidr,
     text: [
-      `${cidr} has left site ${site}, so the gateways keep its traffic off their default routes.`,
+      site === undefined
+        ? `${cidr} has no route through Arctic anymore, so this host keeps its traffic off the default route.`
+        : `${cidr} has left site ${site}, so the gateways keep its traffic off their default routes.`,
       ...(packets > 0
         ? [`This host has blocked ${packets} packet${packets === 1 ? '' : 's'}${example}.`]
         : []),
-      ...(unaware.length > 0
-        ? [`These gateways are too old for that, and send it unencrypted: ${unaware.join(', ')}.`]
-        : []),
     ].join(' '),
     steps: [
-      ...(unaware.length > 0 ? [step("Run 'arctic agent upgrade' on each of those gateways.")] : []),
       step('If the network is gone, or has a route of its own, no action is needed.'),
       asFullMember(
         'If its traffic may follow the default route, NOT encrypted, release it.',
         `arctic sites release ${cidr}`,
       ),
+      ...(site === undefined
+        ? [
+            step(
+              "On a host that has left its cluster, stop the agent and run 'arctic agent --lift-guard' instead.",
+            ),
+          ]
+        : []),
     ],
   };
 }
@@ -137,15 +139,15 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     code: 'site-network-blocked',
     severity: 'info',
     area: 'services',
-    summary: 'A private network has left a site, and the gateways block it until it is released.',
+    summary: 'A protected network has lost its site or its route, and is blocked until it is released.',
     symptoms: ['Traffic is not being routed'],
-    detect: ({ siteFacts, guard }) =>
-      siteFacts?.blocked.map((one) =>
-        blocked(
-          one,
-          guard?.blocked?.find(({ cidr }) => cidr === one.cidr),
-        ),
-      ),
+    detect({ siteFacts, guard }) {
+      const sites = new Map(siteFacts?.blocked.map(({ cidr, site }) => [cidr, site]));
+      const counts = new Map(guard?.blocked?.map((one) => [one.cidr, one]));
+      return [...new Set([...sites.keys(), ...counts.keys()])].map((cidr) =>
+        blocked(cidr, sites.get(cidr), counts.get(cidr)),
+      );
+    },
   },
   {
     code: 'site-local-network-masqueraded',

@@ -3,7 +3,9 @@ import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts'
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
+  compare,
   goTo,
+  hostWord,
   IPPROTO_TCP,
   jumpTo,
   lookupSet,
@@ -29,7 +31,9 @@ import { LABEL, MARK } from '../state.ts';
 
 const drop = verdict('drop');
 
-export const isDial = [...matchMark(MARK.dial, (MARK.kindMask | MARK.numberMask) >>> 0), ...sentByThisHost];
+const dialMark = matchMark(MARK.dial, (MARK.kindMask | MARK.numberMask) >>> 0);
+export const isDial = [...dialMark, ...sentByThisHost];
+export const notDial = [...dialMark.slice(0, -1), compare('!=', hostWord(MARK.dial))];
 
 /** For a dial in output, before the chains of other programs can change the mark. After a flush, conntrack may take the server for the opener. */
 export const labelDial: NftRule = {

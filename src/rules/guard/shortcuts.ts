@@ -43,6 +43,7 @@ import {
 import { ifUnrouted, matchUntouched, skipUnrouted } from '../shared/unrouted.ts';
 import { LABEL, MARK } from '../state.ts';
 import { renewCall } from './direct-answers.ts';
+import { notDial } from './inner-networks.ts';
 import { notToKnownClient } from './known-clients.ts';
 import { notToOwnAddress, renewRepliedAddress } from './lost-addresses.ts';
 
@@ -220,7 +221,13 @@ export function guardShortcuts(shape: ShortcutShape) {
         ),
       ),
       ...TO_DIRECT_END.map(([kind, toDirectEnd]) =>
-        shortcut(`${kind} of the agent`, [...fromAgent, ...toDirectEnd, ...notIntoTunnel, toInner]),
+        shortcut(`${kind} of the agent`, [
+          ...fromAgent,
+          ...notDial,
+          ...toDirectEnd,
+          ...notIntoTunnel,
+          toInner,
+        ]),
       ),
     ],
   };

@@ -12,6 +12,7 @@
  *
  * A packet that matches a route passes only with evidence that its connection is direct. Conntrack may forget a flow or guess its
  * direction, and other programs rewrite marks, so the evidence is in carried-ends.ts, direct-answers.ts and known-clients.ts.
+ * The last check needs neither a route nor evidence (protected-networks.ts).
  * An exit knows its side of the traffic from the configuration (declared-networks.ts), and drops it if it arrives unencrypted (arrivals.ts).
  */
 
@@ -81,7 +82,6 @@ import {
 } from '../shared/select.ts';
 import { MARK, timedSet } from '../state.ts';
 import { type Arrivals, compileArrivals } from './arrivals.ts';
-import { compileBlocked } from './blocked-networks.ts';
 import {
   errorToCarriedAnswerer,
   errorToDirectAnswerer,
@@ -122,6 +122,7 @@ import {
   renewOwnAddress,
   sentToLostAddress,
 } from './lost-addresses.ts';
+import { compileProtection } from './protected-networks.ts';
 import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: TABLES.guard } as const;
@@ -343,7 +344,7 @@ const evidenceChains = (
 const verdictChains = (
   shape: Shape,
   shortcuts: GuardShortcuts,
-  checkBlocked: readonly NftRule[],
+  protection: ReturnType<typeof compileProtection>,
 ): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
@@ -373,6 +374,7 @@ const verdictChains = (
     ...hooked('guard', 'postrouting'),
     rules: [
       ...shortcuts.postrouting,
+      ...protection.drop,
       ...(shape.isEntry ? labelOwnFlow : []),
       { comment: 'loopback', expressions: [...matchOutputInterface('lo'), accept] },
       ...(shape.hasLabels
@@ -390,7 +392,7 @@ const verdictChains = (
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
   },
-  { name: 'refuse', rules: [...checkBlocked, check, ...rejection] },
+  { name: 'refuse', rules: [...protection.refuse, check, ...rejection] },
   { name: 'check', rules: checkRules(shape) },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
@@ -400,7 +402,7 @@ const verdictChains = (
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /**
- * Undefined if no service of this host has `reject`, no network is blocked, and no access rule denies anything.
+ * Undefined if no service of this host has `reject`, no network is protected, and no access rule denies anything.
  * `hasLabels`: the kernel has conntrack labels.
  * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
  * `shownAddresses`: those in hex with which the exits see this host's own programs.
@@ -418,7 +420,7 @@ export function guardTemplate(
   const interfaces = services.filter((service) => service.interface_name !== null);
   const access = desired.access && compileAccess(desired, desired.access, shownAddresses);
   const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
-  if (refused.length === 0 && !isExit && !desired.blocked) {
+  if (refused.length === 0 && !isExit && !desired.protection) {
     const stateless = { ...hooked('guard', 'prerouting'), rules: [checkStateless] };
     const chains = access && [...access.chains, stateless];
     return chains && finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels);
@@ -434,7 +436,7 @@ export function guardTemplate(
   const inner = compileInner(desired.inner_networks ?? []);
   const declared = compileDeclared(desired.guarded_networks);
   const arriving = compileArrivals(desired, declared, isBridged);
-  const blocked = compileBlocked(desired.blocked, rejection);
+  const protection = compileProtection(desired.protection, rejection);
   const declaresIpv6 = desired.guarded_networks?.clients.some((cidr) => familyOf(cidr) === 'ipv6') === true;
   const guardsIpv6 = hasIpv6 || declaresIpv6 || (isExit && recordsIpv6);
   const families = familiesWith(guardsIpv6);
@@ -462,7 +464,7 @@ export function guardTemplate(
       ...inner.sets,
       ...arriving.sets,
       ...declared.sets,
-      ...blocked.sets,
+      ...protection.sets,
       ...lostAddressSets,
       timedSet(UNTRACKED, undefined, ['inet_service']),
       ...sharedSets,
@@ -473,7 +475,7 @@ export function guardTemplate(
         [
           ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...arriving.chains,
-          ...verdictChains(shape, shortcuts, blocked.check),
+          ...verdictChains(shape, shortcuts, protection),
           ...inner.chains,
         ],
         guardsIpv6,
@@ -486,7 +488,7 @@ export function guardTemplate(
         hasIpv6,
       ),
       ...(access?.chains ?? []),
-      ...blocked.chains,
+      ...protection.chains,
     ],
   };
   return finish(frame, hasLabels);

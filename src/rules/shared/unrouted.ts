@@ -169,10 +169,13 @@ function commonPrefix([first = '', ...others]: readonly string[]): string {
 }
 
 export function steeringOf(desired: DesiredFirewall): Steering {
-  const { classes, services, guarded_networks, blocked } = desired;
+  const { classes, services, guarded_networks, protection } = desired;
   const interfaces = services.flatMap(({ interface_name }) => interface_name ?? []);
   return {
-    routed: routedOf(classes, [...(guarded_networks?.clients ?? []), ...(blocked?.networks ?? [])]),
+    routed: routedOf(classes, [
+      ...(guarded_networks?.clients ?? []),
+      ...(protection?.networks.map(({ cidr }) => cidr) ?? []),
+    ]),
     interfaces: interfaces.length > 0 ? `${commonPrefix(interfaces)}*` : undefined,
   };
 }

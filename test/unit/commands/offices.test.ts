@@ -4,6 +4,7 @@ import { isWithin } from '../../../events/net/route-choice.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { decidingRule } from '../../../projections/access/policy.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
+import { configuredProtection } from '../../../projections/desired/protection.ts';
 import { exitsOf } from '../../../projections/desired/relevant.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { exposuresOf } from '../../../projections/history/exposures.ts';
@@ -483,12 +484,16 @@ t.test('a one-way branch that becomes a site loses the service that hid its clie
   t.strictSame(destinations(), { web: HQ, 'twin-hq': HQ, 'first-twin': PARIS });
 });
 
-const blockedIn = (views, peer) => atOnce(deriving('firewall', views, peer)).blocked;
+function blockedIn(views, peer) {
+  const { left } = configuredProtection(views, peer, []);
+  return left.length > 0 ? { networks: left } : undefined;
+}
 
 t.test('a private network that leaves a site is blocked until it is released or returns', async (t) => {
   const { hq, views, log, branch, update, change, execute } = createOffices(t);
   const [paris, rome] = [branch('paris', PARIS, VOICE), branch('rome', ROME)];
-  const release = (cidr) => execute((now, at) => ({ events: releaseEvents(now, [cidr], at), result: null }));
+  const release = (cidr) =>
+    execute((now, at) => ({ events: releaseEvents(now, [cidr], at, () => false), result: null }));
   const blocked = () => [hq, paris, rome].map((peer) => blockedIn(views, peer)?.networks.join(' '));
   update('paris', { add_networks: ['203.0.113.0/24'] });
   change(grant(paris, PARIS));
@@ -501,9 +506,9 @@ t.test('a private network that leaves a site is blocked until it is released or 
   t.throws(() => release(VOICE), /not among the blocked networks/);
 
   update('paris', { networks: ['10.1.0.0/16'] });
-  t.strictSame(blockedIn(views, hq), { networks: [ROME], except: [] }, 'a wider network keeps its parts');
+  t.strictSame(blockedIn(views, hq), { networks: [ROME] }, 'a wider network keeps its parts');
   update('paris', { networks: [PARIS] });
-  t.strictSame(blockedIn(views, hq), { networks: ['10.1.0.0/16', ROME], except: [PARIS] });
+  t.strictSame(blockedIn(views, hq), { networks: ['10.1.0.0/16', ROME] });
   const fold = new Fold();
   for (const event of log.read({}).toReversed()) fold.apply(event);
   t.strictSame(
@@ -518,7 +523,7 @@ t.test("a branch within the hub's summary is blocked when it goes", async (t) =>
   branch('paris', PARIS);
   update('hq', { networks: ['10.0.0.0/8'] }, { covers: ['paris'] });
   change({ kind: 'delete_site', id: 'paris' });
-  t.strictSame(blockedIn(views, hq), { networks: [PARIS], except: [] });
+  t.strictSame(blockedIn(views, hq), { networks: [PARIS] });
 });
 
 t.test("deleting a stolen gateway's services leaves its networks blocked", async (t) => {

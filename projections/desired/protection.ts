@@ -1,0 +1,68 @@
+/** Finds the remote networks that the configuration protects at a host, and those that it leaves open. Pure. */
+import type { Cidr, PeerId } from '../../events/brand.ts';
+import { isNarrowed } from '../../events/net/route-choice.ts';
+import { blockedFor } from '../sites/blocked.ts';
+import { matchesOf } from '../sites/matches.ts';
+import { hasDeparted } from '../sites/view.ts';
+import type { ServiceView, Views } from '../views.ts';
+import type { ProtectedNetwork } from './contract.ts';
+import { destinationsOf, MAX_ROUTES, routesOf } from './guarded-routes.ts';
+import { relevantServices } from './relevant.ts';
+import { isPrivate } from './site-networks.ts';
+
+export interface ConfiguredProtection {
+  /** The networks of the other connected sites. */
+  readonly sites: readonly Cidr[];
+  /** The networks that have left other sites. */
+  readonly left: readonly Cidr[];
+  /**
+   * The private networks at the far end of this host's services with `reject`. While such a service exists, the guard judges each
+   * flow, because the far end may open direct connections.
+   */
+  readonly routed: readonly ProtectedNetwork[];
+  /** This host's own networks, and the whole destinations of its services with `direct`. These end a protection. */
+  readonly released: readonly Cidr[];
+  /** Those, and every other network with which a service with `direct` may exchange plaintext. */
+  readonly open: readonly Cidr[];
+}
+
+const hasReject = ({ on_failure }: ServiceView): boolean => on_failure === 'reject';
+
+/** The routes that take every protocol and port. */
+const wholeRoutes = (views: Views, services: readonly ServiceView[]): readonly ProtectedNetwork[] =>
+  services
+    .filter(({ id }) => views.routes.countOf(id) <= MAX_ROUTES)
+    .flatMap(({ id }) => matchesOf(views, id))
+    .flatMap((route) => {
+      const { dest_cidr: cidr, source_cidr: source } = route;
+      return cidr === null || isNarrowed(route) ? [] : { cidr, ...(source !== null && { source }) };
+    });
+
+/** @param clients the remote networks whose addresses this exit's servers see through services with `reject` */
+export function configuredProtection(
+  views: Views,
+  local: PeerId,
+  clients: readonly Cidr[],
+): ConfiguredProtection {
+  const [self, sites] = [views.peers.get(local), views.sites()];
+  const { entries, exits, refusing } = relevantServices(views, local);
+  const networksOf = (peer: PeerId) => (views.peers.get(peer)?.client_networks ?? []) as readonly Cidr[];
+  const isConnected = sites.layout !== undefined && self?.site_id !== undefined && !hasDeparted(self);
+  const direct = entries.filter((one) => !hasReject(one));
+  return {
+    sites: isConnected ? sites.all.flatMap(({ id, networks }) => (id === self.site_id ? [] : networks)) : [],
+    left: blockedFor(sites, self).map(({ cidr }) => cidr),
+    routed: [
+      ...wholeRoutes(views, [...entries, ...refusing].filter(hasReject)),
+      ...clients.map((cidr) => ({ cidr })),
+    ].filter(({ cidr }) => isPrivate(cidr)),
+    released: [...networksOf(local), ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],
+    open: [
+      ...networksOf(local),
+      ...direct.flatMap((one) =>
+        routesOf(views, one).flatMap((route) => destinationsOf(views, route, local)),
+      ),
+      ...exits.flatMap((one) => (hasReject(one) ? [] : networksOf(one.source_peer_id))),
+    ],
+  };
+}
