@@ -123,6 +123,7 @@ export function wireEnforcement(
     kernel,
     clock,
     desired: () => ({ tproxy: desired.part('tproxy'), firewall: desired.part('firewall') }),
+    localNetworks: () => views.sites().get(views.peers.get(identity.peerId)?.site_id)?.local_networks,
     logger,
   });
   const reconcilers = createReconciliation(settings, {

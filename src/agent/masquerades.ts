@@ -21,6 +21,8 @@ export interface MasqueradeDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'watch'>;
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   readonly desired: () => { readonly tproxy: DesiredTproxy; readonly firewall: DesiredFirewall };
+  /** The networks that this host's site keeps local. Their clients reach no other site, whatever the rules do. */
+  readonly localNetworks: () => readonly string[] | undefined;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
@@ -48,11 +50,15 @@ function destinationsOf({ classes }: DesiredFirewall, services: ReadonlySet<stri
 }
 
 /** The networks that this entry may show, and the destinations of its services with `keep_source`. Undefined without such a service. */
-function scopeOf(entries: DesiredTproxy['entries'], firewall: DesiredFirewall) {
+function scopeOf(
+  entries: DesiredTproxy['entries'],
+  firewall: DesiredFirewall,
+  local: readonly string[] = [],
+) {
   const keeping = entries.filter(({ kept_sources }) => kept_sources);
   const declared = keeping[0]?.kept_sources;
   const services = new Set(keeping.map(({ service_id }) => service_id));
-  return declared && { declared, destinations: destinationsOf(firewall, services) };
+  return declared && { declared, local, destinations: destinationsOf(firewall, services) };
 }
 type Scope = ReturnType<typeof scopeOf>;
 
@@ -70,14 +76,18 @@ async function findMasquerades(
   { addresses, uplinks }: Addresses,
 ): Promise<readonly Masquerade[]> {
   if (scope === undefined) return [];
-  const { declared, destinations } = scope;
+  const { declared, local, destinations } = scope;
   const own = ownSources(declared, addresses);
   const candidates = addresses
     .filter(({ cidr }) => hasNeighbors(cidr))
     .flatMap(({ cidr: text, linkIndex }) => {
       const cidr = networkOf(text) as Cidr;
       const address = own[familyOf(cidr)];
-      if (address === undefined || uplinks.includes(linkIndex) || declared.some((one) => overlaps(one, cidr)))
+      if (
+        address === undefined ||
+        uplinks.includes(linkIndex) ||
+        [...declared, ...local].some((one) => overlaps(one, cidr))
+      )
         return [];
       return { cidr, linkIndex, address };
     });
@@ -144,7 +154,7 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
     /** Follows the services and routes. The reconcilers wait for it, or a new service would refuse the first connections of containers. */
     catchUp(): Promise<void> | undefined {
       const { tproxy, firewall } = deps.desired();
-      const next = scopeNow(tproxy.entries, firewall);
+      const next = scopeNow(tproxy.entries, firewall, deps.localNetworks());
       if (isDeepStrictEqual(next, scope)) return catchingUp;
       scope = next;
       turn = turn.then(read);

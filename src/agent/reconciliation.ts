@@ -78,6 +78,8 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
   const pathsOf = deps.enginePaths.to;
+  const ownServices = () =>
+    views.services.list().filter((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin));
   const awaitFirewall = () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]);
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
@@ -153,6 +155,9 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                 desired: () => desired.part('firewall'),
                 exitsIpv6: () => exitsIpv6(desired.part('tproxy')),
                 keepsGuard: deps.keepsGuard,
+                forwardsOnlyTunnels: () =>
+                  ownServices().length > 0 &&
+                  ownServices().every(({ on_failure }) => on_failure === 'reject'),
                 serviceName: (id) => nameOfService(views, id),
                 memory,
                 pause,
@@ -180,10 +185,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
                 firewall: desired.part('firewall'),
                 tproxy: desired.part('tproxy'),
               }),
-              hasServices: () =>
-                views.services
-                  .list()
-                  .some((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin)),
+              hasServices: () => ownServices().length > 0,
               nameOf: (id) => views.peers.get(id as PeerId)?.name ?? nameOfService(views, id),
               endpointOf: endpointFor('tunnel_port'),
               pathsOf,

@@ -119,9 +119,6 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
         cidr,
         site: nameOf(site_id) ?? site_id,
       })),
-    masqueraded: (own?.local_networks ?? []).filter((cidr) =>
-      host.masqueraded?.some((one) => overlaps(one, cidr)),
-    ),
     clashes: (layout && own ? all : [])
       .filter((site) => site !== own)
       .flatMap(({ name, networks }) =>

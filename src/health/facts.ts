@@ -712,8 +712,6 @@ export interface SiteFacts {
   readonly undeclared: readonly UndeclaredNetwork[];
   /** The networks that have left a site. */
   readonly blocked: readonly { readonly cidr: string; readonly site: string }[];
-  /** The local networks of this site that this host masquerades, so that they do reach other sites. */
-  readonly masqueraded: readonly string[];
   readonly overlaps: readonly Record<
     'outer' | 'inner',
     { readonly cidr: string; readonly owner: { readonly name: string; readonly isSite: boolean } }

@@ -15,6 +15,7 @@ import type { TableFrame } from '../rules/shared/table-frame.ts';
 import type { ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
 import { hasIpv6Records } from './firewall/ipv6-records.ts';
+import { readOwnForwarding } from './firewall/own-forwarding.ts';
 import {
   applyRouting,
   type ObservedRouting,
@@ -49,13 +50,15 @@ export interface FirewallOptions {
 }
 
 export interface FirewallDeps {
-  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows'>;
+  readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'sysctl' | 'features' | 'flows' | 'otherFilters'>;
   readonly desired: () => DesiredFirewall;
   /** What people call a service. */
   readonly serviceName: (id: string) => string;
   readonly memory: SysctlMemory;
   /** Whether a service that exits here may carry IPv6. Default true. */
   readonly exitsIpv6?: () => boolean;
+  /** Whether this host has services, and none that may bypass Arctic. Default false. */
+  readonly forwardsOnlyTunnels?: () => boolean;
   /** True while the guard in the kernel may be newer than the log. */
   readonly keepsGuard?: () => boolean;
   /** Waits that many milliseconds; not at all by default. */
@@ -86,7 +89,13 @@ export function createFirewallReconciler(
   options: FirewallOptions,
   deps: FirewallDeps,
 ): Reconciler<DesiredFirewall, ObservedFirewall, FirewallPlan> {
-  const { kernel, memory, pause = async () => undefined, exitsIpv6 = () => true } = deps;
+  const {
+    kernel,
+    memory,
+    pause = async () => undefined,
+    exitsIpv6 = () => true,
+    forwardsOnlyTunnels = () => false,
+  } = deps;
   const tables = createTables(TABLES, SECOND_LOOK, {
     nft: kernel.nft,
     pause,
@@ -100,6 +109,7 @@ export function createFirewallReconciler(
   let features: Features | undefined;
   /** What of the host the rules depend on, at the last look; a change of it is noticed and looked at. */
   let host: Omit<RulesetOptions, 'listenPort' | keyof Features> = {};
+  let wasOnlyTunnels = false;
   let maps: RouteMaps | undefined;
   let compiled:
     | { readonly key: string; readonly services: unknown; readonly templates: readonly Template[] }
@@ -149,6 +159,7 @@ export function createFirewallReconciler(
   async function look(): Promise<IpFamilies> {
     features ??= await askFeatures();
     const families = await readIpFamilies(kernel);
+    wasOnlyTunnels = forwardsOnlyTunnels();
     host = {
       ipv4Only: !families.enabled.includes('ipv6'),
       bridged: await hasFilteredBridges(kernel),
@@ -156,6 +167,7 @@ export function createFirewallReconciler(
       stampsSyns: await keepsSocketsUnmarked(kernel),
       recordsIpv6:
         exitsIpv6() || (deps.desired().guarded_exit === true && (await hasIpv6Records(kernel.nft))),
+      forwarding: wasOnlyTunnels ? await readOwnForwarding(kernel, memory) : undefined,
       shownAddresses: await withdrawals.readAddresses(deps.desired()),
     };
     return families;
@@ -212,7 +224,7 @@ export function createFirewallReconciler(
       const applied = tables.applied();
       if (applied === undefined || (desired.guarded_exit && !host.recordsIpv6 && exitsIpv6()))
         return undefined;
-      if (withdrawals.lacksAddresses(desired)) return undefined;
+      if (withdrawals.lacksAddresses(desired) || forwardsOnlyTunnels() !== wasOnlyTunnels) return undefined;
       const ruleset = compile(desired);
       const before = applied.held.map(({ frame }) => frame);
       // Routing and kernel parameters come and go with the tables.

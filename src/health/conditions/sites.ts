@@ -150,18 +150,6 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     },
   },
   {
-    code: 'site-local-network-masqueraded',
-    severity: 'warning',
-    area: 'services',
-    summary: "A network is marked as local, but this gateway's own NAT rule lets it reach the other sites.",
-    detect: ({ siteFacts }) =>
-      siteFacts?.masqueraded.map((cidr) => ({
-        subject: cidr,
-        text: `${cidr} is marked as local, but this host masquerades it, so its clients reach the other sites with this host's address.`,
-        steps: [step('Limit the masquerade rule for that network to the uplink interface.')],
-      })),
-  },
-  {
     code: 'site-network-is-local',
     severity: 'warning',
     area: 'services',

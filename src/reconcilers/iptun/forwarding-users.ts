@@ -23,11 +23,19 @@ function orElse<T>(read: () => T, absent: T): T {
   }
 }
 
-function isConfigured(etc: string): boolean {
+export function isConfigured(etc = '/etc'): boolean {
   const files = orElse(() => readdirSync(join(etc, 'sysctl.d')), []).filter((name) => name.endsWith('.conf'));
   return ['sysctl.conf', ...files.map((name) => join('sysctl.d', name))].some((file) =>
     ENABLES_FORWARDING.test(orElse(() => readFileSync(join(etc, file), 'utf8'), '')),
   );
+}
+
+export async function hasNatRule(kernel: Pick<Kernel, 'nft' | 'otherFilters'>): Promise<boolean> {
+  for (const { family, name } of await listForeignTables(kernel.nft)) {
+    const { table } = await kernel.nft.readTable(family, name, { elements: false });
+    if (table && translates(table)) return true;
+  }
+  return (await kernel.otherFilters()).legacy.some(translates);
 }
 
 /** Whether another program may rely on forwarding. One that came after the agent found it on, and left no trace in the setting. */
@@ -37,9 +45,5 @@ export async function othersForward(
 ): Promise<boolean> {
   const links = (await kernel.rt.links()).filter(({ name }) => !name.startsWith('arctun'));
   if (links.some(({ kind = '' }) => ROUTED_KINDS.test(kind)) || isConfigured(etc)) return true;
-  for (const { family, name } of await listForeignTables(kernel.nft)) {
-    const { table } = await kernel.nft.readTable(family, name, { elements: false });
-    if (table && translates(table)) return true;
-  }
-  return (await kernel.otherFilters()).legacy.some(translates);
+  return hasNatRule(kernel);
 }

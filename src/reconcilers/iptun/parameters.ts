@@ -1,6 +1,6 @@
 import type { IpFamily, Kernel, WantedSysctl } from '../../kernel/contract.ts';
 import type { Difference, SysctlMemory } from '../contract.ts';
-import { othersForward } from './forwarding-users.ts';
+import { isConfigured, othersForward } from './forwarding-users.ts';
 
 export interface Parameter extends WantedSysctl {
   /** Of a device that goes with us: nothing to put back. */
@@ -19,6 +19,7 @@ const RTT_MEMORY: Parameter = { key: 'net.ipv4.tcp_min_rtt_wlen', value: '5', pa
 const IPV6 = 'IPv6 in the IP tunnel';
 const KEPT = 'iptun.parameters';
 const BOOT = 'iptun.boot';
+const BOOT_ID = 'kernel.random.boot_id';
 const memoryKey = (key: string): string => `iptun.before.${key}`;
 
 /** A dot in an interface name is written as a slash (sysctl(8)). */
@@ -127,9 +128,30 @@ export async function setParameters(
   }
 }
 
+/** The families in which this host would forward nothing without Arctic. */
+export async function familiesForwardedForUs(
+  kernel: Pick<Kernel, 'sysctl' | 'rt'>,
+  memory: SysctlMemory,
+): Promise<readonly IpFamily[]> {
+  const isThisBoot = memory.get(BOOT) === ((await kernel.sysctl.read(BOOT_ID)) ?? '');
+  const changed = isThisBoot ? keptKeys(memory) : [];
+  const families: IpFamily[] = [];
+  for (const [family, key] of [
+    ['ipv4', FORWARD_IPV4],
+    ['ipv6', FORWARD_IPV6],
+  ] as const) {
+    const isOff = (await kernel.sysctl.read(key)) === '0';
+    if (!isOff && !changed.includes(key)) continue;
+    const along = isOff ? await setAlong(kernel, key) : changed.filter((one) => one !== key);
+    if (!along.some((one) => one.startsWith(`net.${family}.`) && one.endsWith('.forwarding')))
+      families.push(family);
+  }
+  return families.length === 0 || isConfigured() ? [] : families;
+}
+
 /** A host that forwards by itself when it starts is a router by now, whatever it was before us. */
 async function forgetOtherBoot(kernel: Pick<Kernel, 'sysctl'>, memory: SysctlMemory): Promise<void> {
-  const boot = (await kernel.sysctl.read('kernel.random.boot_id')) ?? '';
+  const boot = (await kernel.sysctl.read(BOOT_ID)) ?? '';
   const before = memory.get(BOOT);
   if (before === boot) return;
   if (before !== undefined) await forget(memory);

@@ -24,6 +24,7 @@ import {
   tproxyTo,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { OwnForwarding } from '../guard/stray-forwarding.ts';
 import { guardTemplate } from '../guard/table.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { finish, forFamilies, type Template } from '../shared/finish.ts';
@@ -139,12 +140,14 @@ export interface RulesetOptions {
   readonly stampsSyns?: boolean;
   /** The addresses in hex with which the exits see this host's own programs. Only the access rules need them. */
   readonly shownAddresses?: readonly string[] | undefined;
+  /** Absent on a host that forwards by itself, or for a service with `direct`. */
+  readonly forwarding?: OwnForwarding | undefined;
 }
 
 /** The tables of a desired state; none when this host has nothing to classify. */
 export function rulesetTemplates(desired: DesiredFirewall, options: RulesetOptions): readonly Template[] {
-  const { labels = true, recordsIpv6, bridged, shownAddresses } = options;
-  const guard = guardTemplate(desired, labels, recordsIpv6, bridged, shownAddresses);
+  const { labels = true, recordsIpv6, bridged, shownAddresses, forwarding } = options;
+  const guard = guardTemplate(desired, labels, recordsIpv6, bridged, shownAddresses, forwarding);
   const ownership = options.owned && options.persists === true ? { owned: true, persist: true } : {};
   return [
     ...(isCapturing(desired) ? [captureTemplate(desired, options)] : []),

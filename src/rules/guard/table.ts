@@ -124,6 +124,7 @@ import {
 } from './lost-addresses.ts';
 import { compileProtection } from './protected-networks.ts';
 import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
+import { compileStrayForwarding, type OwnForwarding } from './stray-forwarding.ts';
 
 export const GUARD_TABLE = { family: 'inet', name: TABLES.guard } as const;
 
@@ -345,6 +346,7 @@ const verdictChains = (
   shape: Shape,
   shortcuts: GuardShortcuts,
   protection: ReturnType<typeof compileProtection>,
+  strays: readonly NftRule[],
 ): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
@@ -366,6 +368,7 @@ const verdictChains = (
       shortcuts.delivered,
       shortcuts.unclaimed('ipv6'),
       dropRestoredMark,
+      ...strays,
       toRefusal,
     ],
   },
@@ -406,6 +409,7 @@ export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ n
  * `hasLabels`: the kernel has conntrack labels.
  * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
  * `shownAddresses`: those in hex with which the exits see this host's own programs.
+ * `forwarding`: the saved guard lacks it, because the next boot may make this host a router.
  */
 export function guardTemplate(
   desired: DesiredFirewall,
@@ -413,6 +417,7 @@ export function guardTemplate(
   recordsIpv6 = true,
   isBridged = false,
   shownAddresses: readonly string[] = [],
+  forwarding?: OwnForwarding,
 ): Template | undefined {
   const { services, classes, guarded_peers: peers = [] } = desired;
   const refused = services.filter((service) => service.on_failure === 'reject');
@@ -437,6 +442,9 @@ export function guardTemplate(
   const declared = compileDeclared(desired.guarded_networks);
   const arriving = compileArrivals(desired, declared, isBridged);
   const protection = compileProtection(desired.protection, rejection);
+  const uplinks =
+    desired.protection?.defaults.interfaces ?? desired.inner_networks?.flatMap(({ outer }) => outer) ?? [];
+  const strays = compileStrayForwarding(forwarding, uplinks, [...protection.refuse, ...rejection]);
   const declaresIpv6 = desired.guarded_networks?.clients.some((cidr) => familyOf(cidr) === 'ipv6') === true;
   const guardsIpv6 = hasIpv6 || declaresIpv6 || (isExit && recordsIpv6);
   const families = familiesWith(guardsIpv6);
@@ -465,6 +473,7 @@ export function guardTemplate(
       ...arriving.sets,
       ...declared.sets,
       ...protection.sets,
+      ...strays.sets,
       ...lostAddressSets,
       timedSet(UNTRACKED, undefined, ['inet_service']),
       ...sharedSets,
@@ -475,7 +484,7 @@ export function guardTemplate(
         [
           ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...arriving.chains,
-          ...verdictChains(shape, shortcuts, protection),
+          ...verdictChains(shape, shortcuts, protection, strays.check),
           ...inner.chains,
         ],
         guardsIpv6,
@@ -489,6 +498,7 @@ export function guardTemplate(
       ),
       ...(access?.chains ?? []),
       ...protection.chains,
+      strays.chain,
     ],
   };
   return finish(frame, hasLabels);

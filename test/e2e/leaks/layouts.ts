@@ -14,7 +14,7 @@ import { createSite, type Gateway, type Shape, type Site } from './site.ts';
 
 const BRANCHES = ['entry', 'exit'] as const;
 /** In the order that gives them the lab's networks. */
-const SITES = [...BRANCHES, 'hq', 'dr'] as const;
+export const SITES = [...BRANCHES, 'hq', 'dr'] as const;
 const LANS = { entry: 1, exit: 3, hq: 5, dr: 6 };
 /** sites.md: traffic leaves a dead path within about 3 s. */
 const SWITCH_MS = 3_000;
@@ -95,7 +95,7 @@ const addressesAt = (site: string, host: number) => [
   `fd91:${LANS[site]}::${host}`,
 ];
 
-async function connect(members: readonly Member[], role: string): Promise<undefined> {
+export async function connect(members: readonly Member[], role: string): Promise<undefined> {
   const call = callerOf(members[SITES.indexOf('hq')]);
   await applied(members);
   await call('PUT', '/v1/cluster/admission', { invitation_required: true });
@@ -111,7 +111,7 @@ async function connect(members: readonly Member[], role: string): Promise<undefi
 }
 
 /** Beside the flows from the entry's site to the exit's, each LAN sends to all others. Their hosts reply with errors that quote it. */
-function sendEverywhere({ spawn }: Site): void {
+export function sendEverywhere({ spawn }: Site): void {
   for (const site of SITES)
     for (const [family, source] of addressesAt(site, 2).entries()) {
       const others = SITES.filter((one) => one !== site && one !== 'exit');

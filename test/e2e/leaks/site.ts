@@ -73,7 +73,9 @@ export async function createSite(
 ) {
   const program = release ?? arcticCommand();
   const env = { FIREWALL_OWNER: shape.owner ? '1' : '0', ...(topology && { ADVERTISE_ADDRESS: '' }) };
-  const { lab, nat, member, members } = await (topology?.uplinks ? withUplinks(topology) : createCluster)({
+  const { lab, nat, issuer, member, members } = await (topology?.uplinks
+    ? withUplinks(topology)
+    : createCluster)({
     agents: ['entry', 'exit', ...(shape.hub ? ['hub'] : [])],
     ...(topology && clusterOn(topology)),
     env,
@@ -173,6 +175,7 @@ export async function createSite(
   return {
     lab,
     nat,
+    issuer,
     members,
     agents,
     ...services,

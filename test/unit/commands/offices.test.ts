@@ -576,8 +576,6 @@ t.test('neither a local network nor a stray packet on the uplink is advised', as
   t.strictSame(advised(), [[VOICE], [VOICE]]);
   update('paris', { add_local_networks: [VOICE] });
   t.strictSame(advised(), [[], []]);
-  const host = { id: paris, networks, failing, masqueraded: [VOICE] };
-  t.strictSame(siteFactsAt(views, host).masqueraded, [VOICE]);
   t.throws(() => update('paris', { add_local_networks: ['10.1.0.0/25'] }), /cannot be local/);
   update('paris', { add_networks: [VOICE] });
   t.equal(views.sites().all[2].local_networks, undefined, 'a connected network is no longer local');
