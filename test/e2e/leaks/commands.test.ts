@@ -45,7 +45,8 @@ function drawLines(seed: number) {
     const all = examples.map(({ line }) =>
       line.replace(/^arctic /, '').replace(/ --(dry-run|yes)| --url \S+/g, ''),
     );
-    const lines = OWN_LINES[name] ?? all;
+    // An example must not read a file of the host that runs the test.
+    const lines = OWN_LINES[name] ?? all.filter((line) => !line.includes(' /'));
     return { name, line: lines[Math.floor(fraction() * lines.length)] };
   });
   const narrowings = NARROWINGS.map((line) => ({ name: line.split(' ', 2).join(' '), line }));
@@ -56,10 +57,11 @@ function drawLines(seed: number) {
       // The branch that leaves by itself must not be the one that is removed.
       const isEntry = FINAL.includes(name) ? name !== 'peers delete' : fraction() < 0.5;
       const [paris, rome] = isEntry ? ['entry', 'exit'] : ['exit', 'entry'];
-      const service = fraction() < 0.5 ? `${paris}-hq` : `hq-${paris}`;
+      const service = `${fraction() < 0.5 ? 'FROM' : 'TO'}:${paris}`;
       const names = { paris, rome, web: service, voice: service, backup: service };
       return {
         name,
+        line,
         words: line.replace(/\b(paris|rome|web|voice|backup)\b(?![-.])/g, (word) => names[word]),
       };
     });
@@ -80,6 +82,15 @@ for (const seed of seeds('1'))
     const file = join(site.lab.directory, 'cluster.yaml');
     const { token } = site.members[SITES.indexOf('hq')];
     const values = { FILE: file, ADDRESS: site.agents['dr'].address };
+    /** By its ends, because some commands rename a service. */
+    async function readServices() {
+      const { services } = JSON.parse(await site.call(SITES.indexOf('hq'), 'GET', '/v1/services'));
+      const idOf = (name: string) => site.members[SITES.indexOf(name)].identity.peer_id;
+      const between = (from: string, to: string) =>
+        services.find((one) => one.source_peer_id === idOf(from) && one.target_peer_id === idOf(to))?.id;
+      for (const name of ['entry', 'exit'])
+        Object.assign(values, { [`FROM:${name}`]: between(name, 'hq'), [`TO:${name}`]: between('hq', name) });
+    }
     const run = (host: string, words: string) =>
       site.arctic(
         host as Gateway,
@@ -99,10 +110,12 @@ for (const seed of seeds('1'))
     await site.flows();
     t.match(await run('hq', 'compose export --file FILE'), { code: 0 });
     const [found, succeeded] = [{}, new Set()];
-    for (const { name, words } of drawLines(seed)) {
+    for (const { name, line, words } of drawLines(seed)) {
+      if (!FINAL.includes(name)) await readServices();
       const host = name === 'peers remove-self' ? 'entry' : 'hq';
       const { code, stderr } = await (name === 'bootstrap' ? loseDatabase() : run(host, words));
       t.comment(`${words}: ${code === 0 ? 'done' : stderr.trim().split('\n').at(-1)}`);
+      if (NARROWINGS.includes(line)) t.equal(code, 0, line);
       if (code === 0) {
         succeeded.add(name);
         await sleep(EXPOSURE_MS);
