@@ -50,7 +50,7 @@ export function stillProtected(before: Routing, after: Routing): Routing {
   );
   const blocking = [...Map.groupBy(changed, ({ entry }) => entry.id)].flatMap(([id, services]): Routing => {
     const own = byEntry.get(id) ?? [];
-    const routed = wholeDestinations(own);
+    const routed = new Set([...wholeDestinations(own), ...(own[0]?.declared.own ?? [])]);
     const lost = services
       .flatMap(({ routes }) => routes.flatMap((one) => (one.dest_site_id && one.dest_cidr) || []))
       .filter((cidr) => !routed.has(cidr) && !widerNetworks(cidr).some((one) => routed.has(one)));

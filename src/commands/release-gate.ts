@@ -21,9 +21,8 @@ export const versionsText = (members: readonly PeerView[]): string =>
 export function requireUpgradedMembers(
   views: Pick<Views, 'peers'>,
   events: readonly { readonly type: EventType }[],
-  gated = NEW_EVENT_TYPES,
 ): void {
-  const outdated = events.some(({ type }) => gated.has(type)) ? outdatedMembers(views) : [];
+  const outdated = events.some(({ type }) => NEW_EVENT_TYPES.has(type)) ? outdatedMembers(views) : [];
   if (outdated.length > 0)
     throw new ArcticError(
       'INVALID_REQUEST',

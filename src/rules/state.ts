@@ -167,7 +167,7 @@ export const TIMED_SETS = {
   /** The packets that would open a flow again after its access was withdrawn. */
   withdrawn: ['guard', STREAM_MS, 'agent access_client access_own access_peer', 'agent access_client access_own access_peer', MAX_FLOWS],
   /** Counts of the packets to networks that have left a site. */
-  blocked: ['guard', 10 * MINUTE, 'to_former', 'agent', 256],
+  blocked: ['guard', 10 * MINUTE, 'drop_protected refuse_protected', 'agent', 256],
 
   /** Counts of the packets between agents. Unknown addresses have a small set of their own, which a scan may fill. */
   peers: ['lines', MINUTE, 'count_*', 'agent'],

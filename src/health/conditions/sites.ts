@@ -142,7 +142,8 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     summary: 'A protected network has lost its site or its route, and is blocked until it is released.',
     symptoms: ['Traffic is not being routed'],
     detect({ siteFacts, guard }) {
-      const sites = new Map(siteFacts?.blocked.map(({ cidr, site }) => [cidr, site]));
+      if (siteFacts === undefined) return undefined;
+      const sites = new Map(siteFacts.blocked.map(({ cidr, site }) => [cidr, site]));
       const counts = new Map(guard?.blocked?.map((one) => [one.cidr, one]));
       return [...new Set([...sites.keys(), ...counts.keys()])].map((cidr) =>
         blocked(cidr, sites.get(cidr), counts.get(cidr)),

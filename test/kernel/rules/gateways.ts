@@ -1,5 +1,6 @@
 /** Gateways in their usual configurations, made by the product's own decisions, and the tables that their reconcilers write. */
 
+import { createProtectedNetworks } from '../../../src/agent/protected-networks.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { defaultRoutes, innerNetworks } from '../../../src/desired-state/inner-networks.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
@@ -148,6 +149,12 @@ const ROUTES = [
 /** Writes the tables of a gateway with the LAN 10.0.0.0/24. Its uplink is wan0, unless it has other `routes`. */
 export async function writeTables(kernel, { projections, views, routes = ROUTES }): Promise<void> {
   const links = await kernel.rt.links();
+  const protection = createProtectedNetworks({
+    projections,
+    log: { read: () => [], subscribe: () => () => undefined },
+  });
+  protection.start(undefined);
+  protection.stop();
   const state = createDesired({
     projections,
     clock: { now: () => 0 },
@@ -155,7 +162,10 @@ export async function writeTables(kernel, { projections, views, routes = ROUTES 
     detours: observed(new Map()),
     networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
     inner: observed(innerNetworks([], routingOf(routes), { uplinks: [], peers: [], networks: [HERE] })),
-    defaults: observed(defaultRoutes({ interfaces: [], routed: [] }, [], routes, { uplinks: [] })),
+    guarded: {
+      networks: protection.state,
+      defaults: observed(defaultRoutes({ interfaces: [], routed: [] }, [], routes, { uplinks: [] })),
+    },
   });
   const desired = renumbered(
     { firewall: state.part('firewall'), tproxy: state.part('tproxy'), iptun: state.part('iptun') },

@@ -6,7 +6,7 @@ import { createIds } from '../../../events/ids.ts';
 import { addressHex } from '../../../events/net/cidr.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
-import { routingWithBlocked } from '../../../projections/effect/blocked.ts';
+import { routingWithBlocked, stillProtected } from '../../../projections/effect/blocked.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
 import { dryRunOf } from '../../../src/commands/dry-run.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
@@ -132,9 +132,8 @@ t.test('the preview of a change to networks is that of all routes', async (t) =>
     const { before, after } = atOnce(dryRunOf(hub.views, change));
     const staged = stageViews(hub.views);
     atOnce(staged.staging(change));
-    const whole = atOnce(
-      effectOf(routingWithBlocked(hub.views), routingWithBlocked(staged.views), new Map()),
-    );
+    const all = routingWithBlocked(hub.views);
+    const whole = atOnce(effectOf(all, stillProtected(all, routingWithBlocked(staged.views)), new Map()));
     const near = atOnce(effectOf(before, after, new Map()));
     t.ok(whole.changes.length > 0);
     t.strictSame([near.counts, near.changes], [whole.counts, whole.changes], networks.join());
