@@ -294,7 +294,7 @@ const OF_CONDITIONS = {
   ...alike(hiddenBy('left-cluster'), [
     'site-incomplete', 'site-networks-overlap', 'access-rule-cancelled', 'own-history-forked',
     'removal-disputed', 'removal-not-received', 'former-member-changes-ignored', 'removal-not-final',
-    'cluster-open', 'events-refused', 'log-share-low', 'service-any-source', 'one-full-member', 'no-backup',
+    'events-refused', 'log-share-low', 'service-any-source', 'one-full-member', 'no-backup',
     'peer-ignores-invitations', 'peer-ignores-locks', 'peer-ignores-roles', 'peer-ignores-access-rules',
     'peer-ignores-routes',
   ]),

@@ -241,7 +241,7 @@ export interface InvitationView {
 }
 
 export interface AdmissionView {
-  /** The `admission.closed` events in force; none while the cluster is open. */
+  /** The `admission.closed` events in force; without one, a member of 1.11 admits any host that has the license. */
   readonly closures: readonly EventId[];
   /** Oldest first. */
   readonly invitations: readonly InvitationView[];

@@ -106,8 +106,6 @@ export const list: Run = async (context) => {
     ],
     'No invitations.',
   );
-  if (!(await client.get('/v1/cluster/admission')).invitation_required)
-    context.terminal.note("Note: hosts can join without an invitation until you run 'arctic cluster close'.");
   return EXIT.success;
 };
 
@@ -127,16 +125,6 @@ export const close: Run = async (context) => {
     await client.put('/v1/cluster/admission', { body: { invitation_required: true } }),
     () =>
       "The cluster is closed. To admit a host, run 'arctic peers invite' or\n'arctic peers add HOST:PORT' on a member.\n",
-  );
-  return EXIT.success;
-};
-
-export const open: Run = async (context) => {
-  const client = await context.client();
-  await context.confirm('Let any host that has the license join the cluster?');
-  await context.output.either(
-    await client.put('/v1/cluster/admission', { body: { invitation_required: false } }),
-    () => 'The cluster is open: any host that has the license can join.\n',
   );
   return EXIT.success;
 };

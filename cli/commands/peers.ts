@@ -1,4 +1,5 @@
 import { EXIT } from '../../events/errors.ts';
+import { isOlder } from '../../events/features.ts';
 import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
@@ -15,7 +16,6 @@ import type { Context } from '../context.ts';
 import { mayChange } from '../effect/preview.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime, textOf, yesNo } from '../fields.ts';
-import { takesTerms } from '../members/admission.ts';
 import { giveHint, issuerOf } from '../members/hint.ts';
 import { untilJoined } from '../members/joining.ts';
 import { servicesOf } from '../members/predecessors.ts';
@@ -29,7 +29,7 @@ import { invitationFault, looksLikeInvitation, parseJoin } from '../parse/invita
 import { askedHostText } from '../parse/named-host.ts';
 import { roleFields } from '../parse/role-flags.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
-import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
+import { mergeNotice } from '../text/merge-notice.ts';
 import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
@@ -158,7 +158,8 @@ export const add: Run = async (context, input) => {
   const address = join?.address ?? readAddress(input.arg(0));
   const name = input.text('name');
   const client = await context.client();
-  const issuer = join?.secret && issuerOf(join.secret, await visiblePeers(client));
+  const before = await visiblePeers(client);
+  const issuer = join?.secret && issuerOf(join.secret, before);
   const mayBeHint = issuer && issuer.address !== address && !input.flag('dry-run');
   if (mayBeHint && (await keptAsHint(context, client, issuer.id, address))) return EXIT.success;
   const given = input.text('replace');
@@ -166,18 +167,17 @@ export const add: Run = async (context, input) => {
   // With an invitation the asked host is the new one, and learns of the old peer by joining.
   const isNewHere = join?.secret !== undefined;
   const old = isNewHere ? undefined : await findOld();
-  const replacesAtOnce = old !== undefined && (await takesTerms(client));
+  const merge = input.flag('merge');
   const body = {
     address,
-    // Until an older agent has replaced it, the old peer may still have the name.
-    name: old && !replacesAtOnce ? undefined : name,
+    name,
     invitation_secret: join?.secret,
     ...roleFields(input),
-    ...(replacesAtOnce && { replaces: old.id }),
+    ...(old && { replaces: old.id }),
+    ...(merge && { merge }),
   };
-  const services = replacesAtOnce ? servicesOf(await briefServices(client), old) : [];
-  const preview = await client.post('/v1/peers/preview', { body }).catch(unknownIfOlder);
-  const notice = mergeNotice(address, preview);
+  const preview = await client.post('/v1/peers/preview', { body });
+  const notice = merge || !isNewHere ? mergeNotice(address, preview, merge) : undefined;
   const asks = context.terminal.canAsk && !input.flag('yes');
   if (notice !== undefined) context.terminal.note(notice);
   if (input.flag('dry-run')) {
@@ -187,17 +187,36 @@ export const add: Run = async (context, input) => {
     );
     return EXIT.success;
   }
-  if (notice !== undefined && asks) await context.confirm('Merge the two clusters?');
+  if (notice !== undefined && merge && asks) await context.confirm('Merge the two clusters?');
   // A script approves nothing, and may add several hosts at once.
-  const approved = (asks && preview.digest) || undefined;
+  const approved = (merge && asks && preview.digest) || undefined;
+  // The credential may lack the right to read services.
+  const services = isNewHere ? [] : await briefServices(client).catch(() => []);
   let row = await client.post('/v1/peers', { body: { ...body, approved } });
   if (isNewHere) await untilJoined(context, client);
-  if (replacesAtOnce)
-    context.terminal.note(replacedText(context, { deleted: old.id, successor: row, services }));
-  if (replacesAtOnce) noteUplinks(context, old, row);
-  const done = replacesAtOnce
+  if (notice !== undefined && !merge && row.role !== 'limited' && isOlder(row.agent_version ?? '', '2.0.0'))
+    context.terminal.note(
+      `Warning: ${row.name} runs ${row.agent_version}, so they were imported all the same. Check 'arctic credentials list'.`,
+    );
+  // The agent puts a gateway that was set up anew in the place of its former identity.
+  const replaced =
+    old ??
+    before.findLast(
+      (peer) =>
+        !isNewHere &&
+        row.site_id &&
+        peer.site_id === row.site_id &&
+        peer.address === address &&
+        peer.id !== row.id,
+    );
+  if (replaced) {
+    const moved = servicesOf(services, replaced);
+    context.terminal.note(replacedText(context, { deleted: replaced.id, successor: row, services: moved }));
+    noteUplinks(context, replaced, row);
+  }
+  const done = replaced
     ? undefined
-    : await succeed(context, client, row, { old: old ?? (await findOld()), isNewHere, name, asks });
+    : await succeed(context, client, row, { old: await findOld(), isNewHere, name, asks });
   if (done?.successor.id === row.id) row = done.successor;
   try {
     await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));

@@ -8,8 +8,6 @@ import type { Client } from '../client/client.ts';
 import { knowsSites } from '../client/site-support.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
-import { takesTerms } from '../members/admission.ts';
-import { mergeNotice, unknownIfOlder } from '../text/merge-notice.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
@@ -114,14 +112,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     const limit: Pick<PeerSpec, 'role' | 'reach'> =
       peer.role === 'limited' ? { role: peer.role, ...(peer.reach && { reach: peer.reach }) } : {};
     try {
-      const terms = limit.role && (await takesTerms(client)) && limit;
-      const body = { address: peer.address, name: peer.name, ...terms };
-      const preview = await send('POST', '/v1/peers/preview', body).catch(unknownIfOlder);
-      const notice = mergeNotice(peer.address, preview);
-      if (notice !== undefined) deps.note(notice);
+      // The plan has checked the file with a full member wherever it names no role.
+      const body = { address: peer.address, name: peer.name, role: 'full', ...limit };
       const row = await send('POST', '/v1/peers', body);
       peerIds.set(peer.name, show(row, 'id'));
-      isLimited = row.role === 'limited' && Boolean(terms);
+      isLimited = row.role === 'limited';
     } catch (error) {
       if (!(error instanceof Refusal) || error.code !== 'ALREADY_EXISTS') throw error;
       const rows = await client.list('/v1/peers', 'peers');
@@ -134,7 +129,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     }
     const settings = {
       ...changedIn(ADDED_PEER_SETTINGS, peer),
-      // An older agent has admitted a full member, and so has another run.
+      // Another run may have admitted a full member.
       ...(isLimited ? {} : limit),
       ...(peer.client_networks?.length && (await ifKnown({ covers }))),
     };

@@ -14,7 +14,7 @@ const SHAPES: readonly (readonly [RegExp, string])[] = [
     /((?:client_secret|secret(?:_hash)?|password|passwd|access_token|recovery_token|private_key|seed|x-arctic-recovery)["']?\s*[:=]\s*)("[^"]*"|'[^']*'|[^\s,}]+)/gi,
     `$1"${MASK}"`,
   ],
-  // A license's signature admits a host to an open cluster. The evidence of a fork has it between escaped quotes.
+  // A license's signature lets its holder take over an unclaimed host. The evidence of a fork has it between escaped quotes.
   [/("signature\\*"\s*:\s*\\*")[^"\\]*/g, `$1${MASK}`],
   // A user and password inside a URL.
   [/(\b[a-z][a-z0-9+.-]*:\/\/)[^\s/@]+:[^\s/@]+@/gi, `$1${MASK}@`],

@@ -181,7 +181,17 @@ function meantBy([first = '', second]: readonly string[], groups: readonly Group
   return only !== undefined && other === undefined ? `arctic ${only.name}` : HABITS.get(first);
 }
 
+/** Commands of earlier releases, and what to do instead. */
+const REMOVED: ReadonlyMap<string, string> = new Map([
+  [
+    'cluster open',
+    "the license no longer admits a host. Run 'arctic peers invite' or 'arctic peers add HOST:PORT' on a member.",
+  ],
+]);
+
 function unknownCommand(words: readonly string[], groups: readonly Group[]): never {
+  const typed = words.slice(0, 2).join(' ');
+  if (REMOVED.has(typed)) throw usageFailure(`'arctic ${typed}' was removed: ${REMOVED.get(typed)}`);
   const meant = meantBy(words, groups);
   const hint = meant === undefined ? undefined : ` Did you mean '${meant}'?`;
   const group = findGroup(words[0], groups);

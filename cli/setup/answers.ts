@@ -47,7 +47,7 @@ export interface Answers {
   readonly uplinks?: Declared | undefined;
   /** Null: plain HTTP, or TLS as it is configured already. */
   readonly tls?: TlsAnswer | null;
-  /** The new cluster requires invitations. */
+  /** No other cluster may add this first host. */
   readonly closed?: boolean;
   /** Of the limited member that the first invitation admits. Null: it admits a full one. */
   readonly reach?: readonly string[] | null;
@@ -59,7 +59,7 @@ export interface Answers {
   readonly transport?: Transport | undefined;
 }
 
-/** The member to join through. Never saved: the secret or the license is enough to join. */
+/** The member to join through. Never saved: the secret is enough to join. */
 export interface Joining {
   readonly address: string;
   readonly secret?: string | undefined;

@@ -173,7 +173,7 @@ export async function joinCluster(work: Work, client: Client, { address, secret 
       .catch((error: unknown) => {
         if (error instanceof Refusal && error.code === 'LICENSE_MISMATCH') throw error;
         const { exit, message, details } = toFailure(error);
-        const again = "run 'arctic setup' to try again, or add --join with another address or an invitation";
+        const again = "run 'arctic setup' to try again, or add --join with a new invitation";
         throw new Failure(exit, `${message}; ${again}.`, details);
       });
   }
@@ -211,7 +211,7 @@ export async function announceAddress({ did }: Work, client: Client, plan: Plan)
 export async function closeCluster({ did }: Work, client: Client): Promise<void> {
   if ((await client.get('/v1/cluster/admission')).invitation_required) return;
   await client.put('/v1/cluster/admission', { body: { invitation_required: true } });
-  did('closed the cluster: new hosts need an invitation');
+  did('closed the cluster: no other cluster can add this host');
 }
 
 /** Hosts made from one image have one name, and people and files tell peers apart by theirs. */

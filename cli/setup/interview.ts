@@ -10,14 +10,7 @@ import { askCluster, findCluster, type Start } from './join-interview.ts';
 import { lansOf } from './lans.ts';
 import { askLicense, expiryFault, findLicense } from './license-interview.ts';
 import { changeAddress, changePorts, findPublicAddress, flaggedAddress } from './own-address.ts';
-import {
-  askBranchReach,
-  askSharedAddress,
-  askSiteNetworks,
-  findSite,
-  siteFlag,
-  siteNotes,
-} from './site-interview.ts';
+import { askBranchReach, askSharedAddress, askSiteNetworks, findSite, siteNotes } from './site-interview.ts';
 import { HUB_TERMS, mayKeepSource, termsOf } from './site-rules.ts';
 import {
   fixedFacts,
@@ -55,7 +48,7 @@ function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer
 
 /** Null: a full member. Undefined: the default. */
 function flaggedReach(world: World, parent: string): Answers['reach'] {
-  const { input, join, chooser, standing } = world;
+  const { input, join, standing } = world;
   const [role, reach, clients] = [
     input.text('next-role'),
     input.list('next-reach'),
@@ -70,11 +63,6 @@ function flaggedReach(world: World, parent: string): Answers['reach'] {
     );
   if (role === 'full')
     return reach === undefined ? null : refuseFlag(flag, 'this flag applies only to a limited member.');
-  if (!(input.toggle('closed') ?? chooser ?? siteFlag(world)))
-    refuseFlag(
-      flag,
-      'a limited member needs --closed, because any host can join an open cluster as a full member.',
-    );
   const fault = [...(reach ?? []), ...(clients ?? [])].map(cidrFault).find(Boolean);
   return fault === undefined ? (reach ?? ownNetworks(world, parent)) : refuseFlag(flag, fault);
 }
@@ -88,6 +76,11 @@ function flagged(world: World, saved: Answers): Answers {
     refuseFlag(
       'parent-interface',
       `interface ${parent} is missing or down; available interfaces: ${names.join(', ') || 'none'}.`,
+    );
+  if (input.toggle('closed') === false)
+    refuseFlag(
+      'no-closed',
+      "this flag was removed, because the license no longer admits a host. Use 'arctic peers invite'.",
     );
   if (names.length === 0)
     throw usageFailure('this host has no interface that is up besides loopback; bring one up first.');
@@ -214,10 +207,6 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       return { uplinks: await askUplinks(world, asker) };
     case 'tls':
       return { tls: await askTls(world, asker) };
-    case 'closed': {
-      const message = 'Require an invitation from new hosts? If not, any host with the license can join.';
-      return { closed: await asker.confirm({ flag: 'closed', message, fallback: plan.closed }) };
-    }
     case 'reach':
       return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
     case 'nextClients':

@@ -11,10 +11,10 @@ import { missing, refuseFlag, type World } from './world.ts';
 
 const joinFlag = ({ input }: World): string => (input.text('join-file') === undefined ? 'join' : 'join-file');
 
+const NEEDS_INVITATION = "Give an invitation. To get one, run 'arctic peers invite' on a member.";
+
 const formFault = (text: string): string =>
-  looksLikeInvitation(text)
-    ? invitationFault(text)
-    : 'Enter HOST:PORT, such as 10.0.0.2:8080, or an invitation.';
+  looksLikeInvitation(text) ? invitationFault(text) : NEEDS_INVITATION;
 
 async function meet(world: World, target: Target, again = false): Promise<Meeting> {
   const { standing } = world;
@@ -29,6 +29,8 @@ async function meet(world: World, target: Target, again = false): Promise<Meetin
 async function targetFault(world: World, text: string, again = false): Promise<Fault> {
   const target = parseJoin(text);
   if (target === undefined) return formFault(text);
+  // A member may repeat its setup with the address of another member.
+  if (target.secret === undefined && !world.standing?.others) return NEEDS_INVITATION;
   const { fault } = await meet(world, target, again);
   return fault?.kind === 'address' && target.secret !== undefined ? undefined : fault?.text;
 }
@@ -71,7 +73,7 @@ async function reach(world: World, text: string): Promise<Joining> {
 async function askInvitation(world: World, asker: Asker, why = ''): Promise<Joining> {
   const text = await asker.paste({
     flag: 'join',
-    message: 'Invitation, or HOST:PORT of a peer:',
+    message: 'Invitation:',
     help:
       why ||
       "To get an invitation, run 'arctic peers invite' on a member. You can paste the whole command that it prints.",
@@ -105,10 +107,7 @@ export async function askCluster(world: World, asker: Asker): Promise<Start> {
 export async function findCluster(world: World, saved: Answers): Promise<Start> {
   const { input, asker, standing, join: given } = world;
   if (given !== undefined && input.flag('closed'))
-    refuseFlag(
-      'closed',
-      "this flag applies only to a new cluster. To close an existing cluster, join it first, and then run 'arctic cluster close'.",
-    );
+    refuseFlag('closed', 'this flag applies only to the first host of a cluster.');
   if (given === undefined) {
     if (saved.join === null && saved.isHub) return 'hub';
     if (input.flag('first') || input.flag('closed') || standing?.others || saved.join === null) return null;

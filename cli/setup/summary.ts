@@ -26,17 +26,14 @@ export function ownNetworks(world: World, parent: string): readonly string[] {
   return [...new Set([...lansOf(world, { parent }), ...all.filter(isPrivate)])].slice(0, MOST_IN_REACH);
 }
 
-/** `--yes` keeps the defaults that it always had. All other runs get TLS, invitations, `auto`, and the interface that leads to the member. */
+/** `--yes` keeps the defaults that it always had. All other runs get TLS, `auto`, and the interface that leads to the member. */
 export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
   const { standing, interfaces, hostName } = world;
   const isWizard = world.chooser !== undefined;
   const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
   const seenOn = isWizard ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
   const selfSigned = isWizard && standing === undefined && mayChooseTls(world) && world.canSelfSign;
-  const closed =
-    joining === null &&
-    (answers.closed ??
-      ((isWizard || answers.site?.kind === 'hub') && (standing === undefined || standing.others === 0)));
+  const isFirst = joining === null && !standing?.others;
   const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
   const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
   return {
@@ -49,8 +46,8 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     ...(answers.tunnelPort && { tunnelPort: answers.tunnelPort }),
     uplinks: answers.uplinks,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
-    closed,
-    reach: (isWizard || answers.reach) && closed ? reach : null,
+    closed: answers.closed === true,
+    reach: (isWizard || answers.reach) && isFirst ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
     ...(answers.site && { site: answers.site }),
     onFailure: answers.onFailure,
@@ -97,7 +94,6 @@ export interface Line {
     | 'ports'
     | 'uplinks'
     | 'tls'
-    | 'closed'
     | 'reach'
     | 'nextClients'
     | 'onFailure'
@@ -258,7 +254,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const exitDown = plan.onFailure === 'direct' ? 'traffic is bypassed, NOT encrypted' : 'traffic is rejected';
   const isFirst = alone && joining === null;
   const hasService = offersService(world, plan);
-  const invitesEntry = isFirst && plan.closed && world.asker && !plan.site && !standing?.site;
+  const invitesEntry = isFirst && world.asker && !plan.site && !standing?.site;
   const forService = (text: string): string => (alone ? text : `${text} (for a new service)`);
   return [
     (alone || joining) &&
@@ -277,7 +273,6 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
     mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
-    isFirst && line('closed', 'New hosts', plan.closed ? 'need an invitation' : 'need only the license'),
     invitesEntry && line('reach', 'Next host', roleLine(plan.reach)),
     invitesEntry &&
       plan.reach &&

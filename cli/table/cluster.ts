@@ -30,24 +30,14 @@ export const CLUSTER: Group = {
     {
       name: 'cluster close',
       changes: true,
-      summary: 'Require new hosts to have an invitation.',
+      summary: 'Stop other clusters from adding this new host.',
       description:
-        'Closes the cluster, so that the license alone no longer lets a host join. A new host needs a ' +
-        "token from 'arctic peers invite', or an operator must add the host with 'arctic peers add'. " +
-        'Existing members and their traffic are not affected. All members must run v1.5.0 or later.',
-      examples: [
-        { line: 'arctic cluster close', says: 'close the cluster before you share an audit export' },
-      ],
+        'For 24 hours after its bootstrap, a host without peers, invitations, services or sites is unclaimed: any ' +
+        "cluster with the same license can add it with 'arctic peers add'. This command ends that time " +
+        'early. Every other cluster is always closed.',
+      examples: [{ line: 'arctic cluster close', says: 'on a first host whose license others have' }],
       json: { api: 'Admission' },
       load: async () => (await import('../commands/invitations.ts')).close,
-    },
-    {
-      name: 'cluster open',
-      changes: true,
-      summary: 'Let any host that has the license join.',
-      examples: [{ line: 'arctic cluster open --yes', says: "undo 'cluster close'" }],
-      json: { api: 'Admission' },
-      load: async () => (await import('../commands/invitations.ts')).open,
     },
     {
       name: 'cluster lock',

@@ -60,9 +60,10 @@ export const PEERS: Group = {
         'Adds another agent to the cluster. Both agents must already have licenses for the same ' +
         "customer, and this agent must be able to reach the other agent's API port. To carry traffic, " +
         'open TCP and UDP port 61000 and UDP port 51840 on at least one of the two hosts. The output ' +
-        'lists any closed ports. If the other agent already has peers, credentials, services or ' +
-        'invitations, they are merged into this cluster. The command lists them first, and asks for ' +
-        'confirmation if it runs in a terminal.',
+        'lists any closed ports. The other host must be unclaimed: bootstrapped within the last 24 hours, ' +
+        'and without peers, invitations, services or sites. Among connected sites it becomes a limited member, unless ' +
+        'you pass --role. A gateway that was bootstrapped again gets its former role and site. With an ' +
+        "invitation in place of the address, this host joins the other agent's cluster.",
       args: [
         {
           name: 'HOST:PORT',
@@ -81,9 +82,14 @@ export const PEERS: Group = {
         COVERS,
         REPLACE,
         {
-          ...DRY_RUN,
+          name: 'merge',
+          type: 'boolean',
           summary:
-            'Only list the peers, credentials and services that the other agent would bring into this cluster.',
+            'Keep the peers, services and credentials of both clusters. If the other cluster is in use, give its invitation for a full member.',
+        },
+        {
+          ...DRY_RUN,
+          summary: 'Only list the peers, credentials and services of the other agent.',
         },
       ],
       examples: [

@@ -149,8 +149,7 @@ export const SETUP_FLAGS = [
   {
     name: 'closed',
     type: 'boolean',
-    summary:
-      'Require an invitation to join the new cluster. With --no-closed, any host that has the license can join.',
+    summary: "Also run 'arctic cluster close' on this first host.",
   },
   {
     name: 'next-role',
@@ -178,8 +177,7 @@ export const SETUP_FLAGS = [
     name: 'join',
     type: 'text',
     value: 'TOKEN',
-    summary:
-      "Join a cluster with a token from 'arctic peers invite'. If you have the cluster's license file, you can give a member's HOST:PORT instead.",
+    summary: "Join a cluster with a token from 'arctic peers invite'.",
   },
   {
     name: 'join-file',

@@ -15,7 +15,6 @@ import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
-import { isClosed } from '../commands/invitations.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import { ownRoleOf } from '../health/advice.ts';
 import { certificateFacts } from '../health/certificate.ts';
@@ -166,20 +165,6 @@ export function factsOf(context: ApiContext): Facts {
     retained: traffic.retained,
     clones: context.peerSide.clones(),
     ownAddress: ownAddressFacts(context),
-    admission: {
-      closed: isClosed(views),
-      tooOld: views.peers
-        .list()
-        .filter(
-          (peer) =>
-            isMember(peer) &&
-            peer.registered &&
-            peer !== own &&
-            peer.role === undefined &&
-            !supports(peer.agent_version, 'invitations'),
-        )
-        .map(({ name }) => name),
-    },
     roles: roleFacts(views),
     formerMembers: formerMemberFacts(context),
     ownRole: ownRoleOf(

@@ -21,6 +21,7 @@ import { requireUnowned } from './network-owner.ts';
 import { decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
 import { decideHandOver } from './replace.ts';
 import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
+import { siteOfInvitation } from './sites/grant.ts';
 import { withPeer } from './staged-views.ts';
 
 export interface TermsCommand extends RoleCommand {
@@ -53,6 +54,35 @@ export function requireTerms(
   if (role === 'full') return { ...granted, replaces: old?.id };
   requireRolesPossible(views, context);
   return { ...granted, reach: reach ?? old?.reach ?? [], replaces: old?.id };
+}
+
+/**
+ * The terms of `peers add`. A new identity at the address of an absent gateway is that host, set up anew, and takes its place.
+ * Any other host gets the role that an invitation would give it.
+ */
+export function requireAddTerms(
+  views: Views,
+  command: TermsCommand & { readonly address: string; readonly merge?: boolean | undefined },
+  isActive: (peer: PeerId) => boolean,
+  context: Pick<DecisionContext, 'localPeer' | 'networks'>,
+): AdmissionTerms {
+  const { address, role, reach, client_networks, replaces, merge } = command;
+  if (merge) {
+    if (role === 'limited')
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        'a limited member brings nothing into the cluster, so it cannot be merged. Omit --merge or --role.',
+      );
+    return requireTerms(views, { ...command, role: 'full' }, context);
+  }
+  if (role !== undefined || replaces !== undefined) return requireTerms(views, command, context);
+  const former = views.peers
+    .list()
+    .filter((peer) => peer.address === address && peer.id !== context.localPeer && !isActive(peer.id))
+    .findLast(({ site_id }) => views.sites().get(site_id) !== undefined);
+  const implied = former ? { replaces: former.id } : { role: siteOfInvitation(views, command)?.role };
+  const areDefault = (reach ?? client_networks) === undefined;
+  return { ...requireTerms(views, { ...command, ...implied }, context), areDefault };
 }
 
 /** The networks of the peer that is replaced, and of a returning gateway's site, are free for the new member. */

@@ -2,13 +2,16 @@ import type { PeerId } from '../../events/brand.ts';
 import type { Clock } from '../../events/clock.ts';
 import type { Actor, AnyNewEvent, ArcticEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
+import { isOlder } from '../../events/features.ts';
 import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import { schemeOf } from '../../events/net/endpoint.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { Executor } from './execute.ts';
+import { closingEvents } from './invitations.ts';
 import { type Announced, isMember, newsOf, type OwnProfile, portNews } from './peers.ts';
+import { isUnclaimed } from './unclaimed.ts';
 
 const SYSTEM: Actor = { kind: 'system', id: null, address: null };
 /** Peers answer within a second of a start; one that stays alone asks less and less often. */
@@ -94,6 +97,10 @@ export function createAnnouncement(
       ? [...portNews(peerId, own.ports ?? DEFAULT_PORTS, announced)]
       : [];
     if (data !== undefined) events.unshift({ type: 'peer.updated', entity: peerId, data });
+    // The first full member of an upgraded cluster closes it, also for the members that still run 1.11.
+    const isUpgraded = data?.version !== undefined && isOlder(peer?.agent_version ?? '', '2.0.0');
+    if (isUpgraded && peer?.role === undefined && !isUnclaimed(views, peerId, clock.now()))
+      events.push(...closingEvents(views));
     if (events.length === 0) return true;
     if (!isHeard(views, peerId, deps.isActive)) return false;
     executor.execute({ actor: SYSTEM, correlationId: newCorrelationId(ids) }, () => ({

@@ -18,6 +18,8 @@ export interface AdmissionTerms {
   readonly replaces?: PeerId | undefined;
   /** Present if the new member may become a gateway. */
   readonly site_id?: string | null;
+  /** The operator stated no terms, so they do not bind a former member that returns with its identity. */
+  readonly areDefault?: boolean;
 }
 
 /** A private network in a host's routing tables. */

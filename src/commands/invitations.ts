@@ -4,20 +4,12 @@ import { ArcticError } from '../../events/errors.ts';
 import { FEATURES } from '../../events/features.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
-import { limitedMembers } from '../../projections/roles.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 import { requireTerms, type TermsCommand } from './admission-terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
 import { invitationState } from './invitation-state.ts';
-import { isMember } from './peers.ts';
 import { siteOfInvitation } from './sites/grant.ts';
-
-/** A closed cluster admits a host only with an invitation, or when an operator adds it on a member. */
-export const isClosed = (views: Pick<Views, 'admission' | 'peers'>): boolean =>
-  // One member may have opened it while another limited a peer.
-  views.admission().closures.length > 0 || limitedMembers(views).length > 0;
 
 /** The cluster lock must not delay a change that only takes access away. */
 function requireRevocable(views: Views, context: DecisionContext): void {
@@ -25,33 +17,19 @@ function requireRevocable(views: Views, context: DecisionContext): void {
   requireBelonging(views, context);
 }
 
-const MAX_CLOSURES = 100;
+/** Makes a 1.11 member refuse the license alone, and ends the time in which a new host is unclaimed. */
+export const closingEvents = (views: Views): AnyNewEvent[] =>
+  views.admission().closures.length > 0
+    ? []
+    : [{ type: 'admission.closed', entity: String(views.cluster().cluster_id), data: {} }];
 
 export function decideAdmission(views: Views, closed: boolean, context: DecisionContext): Decision<null> {
-  if (closed) requireRevocable(views, context);
-  else requireChangeable(views, context);
-  const entity = String(views.cluster().cluster_id);
-  const [limited] = closed ? [] : limitedMembers(views);
-  if (limited !== undefined)
-    throw new ArcticError(
-      'INVALID_REQUEST',
-      `cannot open the cluster: the limited member ${limited.name} has the license. In an open ` +
-        `cluster, it could use the license to join again as a full member. First remove ${limited.name}, ` +
-        'or make it a full member.',
-    );
-  const closure = { type: 'admission.closed', entity, data: {} } as const;
-  const { length } = views.admission().closures;
-  // An opening must name every closure, and fit into one event.
-  if (closed === length > 0)
-    return { events: [], named: closed && length < MAX_CLOSURES ? [closure] : [], result: null };
-  if (!closed) {
-    const undoes = [...views.admission().closures];
-    return { events: [{ type: 'admission.opened', entity, data: { undoes } }], result: null };
-  }
-  // An older member would still admit every host that has the license.
-  const others = views.peers.list().filter((peer) => isMember(peer) && peer.id !== context.localPeer);
-  requireFeature(others, 'invitations');
-  return { events: [closure], result: null };
+  requireRevocable(views, context);
+  if (closed) return { events: closingEvents(views), result: null };
+  throw new ArcticError(
+    'INVALID_REQUEST',
+    "a cluster can no longer be opened, because every backup contains its license. To admit a host, run 'arctic peers invite' or 'arctic peers add HOST:PORT' on a member.",
+  );
 }
 
 export function decideCreateInvitation(
@@ -126,41 +104,20 @@ export function requireValidInvitation(
   );
 }
 
-/** Judges a host that asks to join by itself. The result is the invitation that it has used. `consent` is verified. */
+/** Judges a host that presents an invitation. The result is that invitation. `consent` is verified. */
 export function decideUseInvitation(
   views: Views,
   {
     peer,
-    knownPeers,
     secretHash,
     consent,
-  }: {
-    readonly peer: PeerId;
-    readonly knownPeers: readonly PeerId[];
-    readonly secretHash: string | undefined;
-    readonly consent?: Consent | undefined;
-  },
+  }: { readonly peer: PeerId; readonly secretHash: string; readonly consent?: Consent | undefined },
   context: DecisionContext,
-): Decision<InvitationView | undefined> {
-  if (secretHash === undefined) {
-    if (isClosed(views)) throw notInvited('the cluster requires an invitation');
-    return { events: [], result: undefined };
-  }
+): Decision<InvitationView> {
   const invitation = issuedBy(views, context.localPeer, secretHash);
   if (invitation === undefined) throw notInvited('the invitation is unknown');
   const state = invitationState(views, invitation, context.now);
   if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);
-  // A join merges two clusters, and the new host's own was open to every host with the license.
-  // A stranger that has gone may have left credentials, also in the new host's name, so the whole history is refused.
-  const uninvited = knownPeers.find((id) => id !== peer && id !== context.localPeer);
-  if (uninvited !== undefined && isClosed(views))
-    throw new HandshakeError(
-      'HANDSHAKE_FAILED',
-      otherReason(
-        `an invitation admits one host, but ${uninvited} is or was in its cluster; if you trust that peer, run ` +
-          "'arctic peers add HOST:PORT' on a member, otherwise delete the new host's database and bootstrap it again",
-      ),
-    );
   const used: AnyNewEvent = { type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } };
   if (invitation.reach !== undefined && consent === undefined)
     throw new HandshakeError(

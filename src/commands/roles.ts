@@ -33,13 +33,8 @@ export function requireReach({ role, reach }: RoleCommand): readonly string[] | 
   return [...new Set(reach.map((cidr, at) => networkCidr(cidr, `/reach/${at}`)))].sort();
 }
 
-/** Every full member must enforce a limit, and an open cluster would admit the limited host again under a new identity. */
+/** Every full member must enforce a limit. */
 export function requireRolesPossible(views: Views, { localPeer }: Pick<DecisionContext, 'localPeer'>): void {
-  if (views.admission().closures.length === 0)
-    throw invalid(
-      '/role',
-      "cannot use limited members while the cluster is open, because any host with the license could join as a full member. Run 'arctic cluster close' first.",
-    );
   // A limited member states its own version, and must not block this by a false one.
   const others = views.peers
     .list()

@@ -1,7 +1,7 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
+import { isOlder, supports } from '../../events/features.ts';
 import type { Ids } from '../../events/ids.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import { isConsent } from '../../events/roles/consent.ts';
@@ -10,10 +10,12 @@ import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { decideAdmitOnTerms, vacated } from '../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../commands/contract.ts';
 import type { DecisionContext } from '../commands/decision.ts';
-import { decideUseInvitation } from '../commands/invitations.ts';
+import { decideImportNothing, refuseOtherPeers } from '../commands/imports.ts';
+import { closingEvents, decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
+import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
-import { FAILURES, ignoresRoles, NOT_ALONE, toError } from './failures.ts';
+import { FAILURES, ignoresRoles, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
 export interface AdmissionDeps {
@@ -66,8 +68,18 @@ function refuseSpent({ license_id, expires_at }: LicenseDocumentView, now: numbe
     );
 }
 
+/** The caller's operator may have meant to add this host or to join it. An invitation serves both. */
+const notUnclaimed = () =>
+  new HandshakeError(
+    'HANDSHAKE_FAILED',
+    otherReason(
+      'that host is in use, or was bootstrapped more than 24 hours ago, so the join requires an invitation; ' +
+        "run 'arctic peers invite' on a member of the cluster, and 'arctic setup --join TOKEN' on the new host",
+    ),
+  );
+
 /**
- * Whether a peer that has proved itself is admitted. A join may bring a whole cluster along, so the node cap counts the
+ * Whether a peer that has proved itself is admitted. A merge brings a whole cluster along, so the node cap counts the
  * union of both, and their licenses are compared; everything else is the decision's own affair.
  */
 export function createAdmission(
@@ -91,21 +103,22 @@ export function createAdmission(
       );
     try {
       // First, so that a host without an invitation learns nothing about the cluster from the other refusals.
-      const secretHash = candidate.invitation === undefined ? undefined : hashSecret(candidate.invitation);
-      const { public_key, consent: signature } = candidate;
+      const { peer_id: peer, public_key, consent: signature, invited } = candidate;
+      const secret = invited ? undefined : candidate.invitation;
       const signed = signature === undefined ? undefined : { public_key, signature };
-      const consent = signed && isConsent(signed, candidate.peer_id, deps.localPeer) ? signed : undefined;
-      const { events, result: invitation } = candidate.invited
-        ? { events: [], result: undefined }
-        : decideUseInvitation(
-            deps.views,
-            { peer: candidate.peer_id, knownPeers: candidate.knownPeers, secretHash, consent },
-            at,
-          );
-      const terms: AdmissionTerms = invitation ?? candidate.terms ?? {};
-      // The other members of its cluster would come with it, as full ones.
-      const isStranger = (id: PeerId) => id !== candidate.peer_id && deps.views.peers.get(id) === undefined;
-      if (candidate.terms?.reach && candidate.members.some(isStranger)) return toError(NOT_ALONE);
+      const consent = signed && isConsent(signed, peer, deps.localPeer) ? signed : undefined;
+      if (!invited && secret === undefined && !isUnclaimed(deps.views, deps.localPeer, at.now))
+        throw notUnclaimed();
+      const { events, result: invitation } =
+        secret === undefined
+          ? { events: [], result: undefined }
+          : decideUseInvitation(deps.views, { peer, secretHash: hashSecret(secret), consent }, at);
+      const returns = candidate.terms?.areDefault && deps.views.peers.get(peer) !== undefined;
+      const terms: AdmissionTerms = invitation ?? (returns ? undefined : candidate.terms) ?? {};
+      const isFull = terms.reach === undefined && !isLimited(deps.views, peer);
+      const merges = candidate.merges && isFull;
+      if (candidate.isGuest && !merges) refuseOtherPeers(deps.views, candidate, deps.localPeer);
+      const voided = candidate.isGuest && isFull && !merges ? decideImportNothing(deps.views, candidate) : [];
       if ((usesRoles(deps.views) || terms.reach) && !supports(candidate.version, 'roles'))
         return toError(
           ignoresRoles({ name: candidate.name ?? candidate.address, version: candidate.version }),
@@ -116,10 +129,15 @@ export function createAdmission(
       if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
       refuseSpent(candidate.license, at.now);
       refuseLesser(license, candidate.license);
-      const invited = candidate.invited || invitation !== undefined;
+      const admitted = { ...candidate, invited: invited || invitation !== undefined, consent };
+      // Without the event, a member of 1.11 would admit every host that has the license.
+      const closure =
+        candidate.isGuest && isOlder(candidate.version, '2.0.0') ? closingEvents(deps.views) : [];
       return [
-        ...decideAdmitOnTerms(deps.views, { ...candidate, invited, consent }, terms, at).events,
+        ...decideAdmitOnTerms(deps.views, admitted, terms, at).events,
         ...events,
+        ...voided,
+        ...closure,
       ];
     } catch (error) {
       if (error instanceof ArcticError) return error;

@@ -25,12 +25,15 @@ export interface Gossip {
     address: string,
     name: string | undefined,
     context: Author,
-    invitation?: string,
-    approved?: string,
-    terms?: AdmissionTerms,
+    options?: {
+      readonly invitation?: string | undefined;
+      readonly approved?: string | undefined;
+      readonly terms?: AdmissionTerms;
+      readonly merge?: boolean | undefined;
+    },
   ): Promise<PeerId>;
   /** The same handshake and the same failures, but neither side admits the other. */
-  previewPeer(address: string, context: Author, invitation?: string): Promise<MergePreview>;
+  previewPeer(address: string, context: Author, invitation?: string, merge?: boolean): Promise<MergePreview>;
   /** The private routes of this host or of a member. Undefined if the member does not answer. */
   routedNetworksOf(peer: PeerId): Promise<readonly RoutedNetwork[] | undefined>;
   /** The sites that the other gateway of this site cannot reach. Undefined if it does not answer in time. */

@@ -43,7 +43,6 @@ export const FAILURES = {
   otherIssuer: failed('HANDSHAKE_FAILED', peerReason('other_issuer')),
   noInventory: failed('HANDSHAKE_FAILED', peerReason('no_inventory')),
   inventoryChanged: failed('CONFLICT', peerReason('inventory_changed')),
-  historyTooLong: failed('HANDSHAKE_FAILED', peerReason('history_too_long')),
   joinUnfinished: failed('UNAVAILABLE', peerReason('join_unfinished'), true),
   protocol: failed('HANDSHAKE_FAILED', peerReason('protocol')),
   unknownPeer: {
@@ -59,13 +58,6 @@ export const FAILURES = {
   unavailable: failed('HANDSHAKE_FAILED', peerReason('not_ready'), true),
 } as const satisfies Readonly<Record<string, HandshakeFailure>>;
 
-export const NOT_ALONE = failed(
-  'HANDSHAKE_FAILED',
-  otherReason(
-    'a limited member must join alone, but that host has a cluster of its own; delete its database and bootstrap it again',
-  ),
-);
-
 export const ignoresLocks = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
   failed(
     'HANDSHAKE_FAILED',
@@ -79,17 +71,6 @@ export const ignoresRoles = (peer: { readonly name: string; readonly version: st
     'HANDSHAKE_FAILED',
     otherReason(
       `this cluster uses limited members, but ${peer.name} runs ${peer.version}, which does not support roles; upgrade it first`,
-    ),
-  );
-
-export const ignoresInvitations = (peer: {
-  readonly name: string;
-  readonly version: string;
-}): HandshakeFailure =>
-  failed(
-    'HANDSHAKE_FAILED',
-    otherReason(
-      `this cluster requires invitations, but ${peer.name} runs ${peer.version}, which admits any host that has the license; upgrade it first`,
     ),
   );
 

@@ -258,14 +258,13 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       await transport.close();
       isStopped = true;
     },
-    addPeer: (address, name, context, invitation, approved, terms) =>
-      join({ address, name, context, invitation, approved, terms }),
-    async previewPeer(address, context, invitation) {
+    addPeer: (address, name, context, options) => join({ address, name, context, ...options }),
+    async previewPeer(address, context, invitation, merge) {
       let items: readonly InventoryItem[] | undefined;
       const preview = (listed: typeof items): void => {
         items = listed;
       };
-      await join({ address, name: undefined, context, invitation, preview });
+      await join({ address, name: undefined, context, invitation, preview, merge });
       return items
         ? { brings: newItems(views, items), digest: inventoryDigest(items) }
         : { brings: null, digest: null };

@@ -1,14 +1,29 @@
-/** The contents of a cluster, as an operator sees them before a merge. */
+/** The contents of a cluster, as an operator and the admitting member see them before a join. */
 import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
 import type { InventoryItem } from '../../events/inventory.ts';
+import type { Log, LogReader } from '../../events/log/contract.ts';
+import { splitAddress } from '../../events/net/address.ts';
 import { rowDigest } from '../../projections/digest.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { Views } from '../../projections/views.ts';
 import { invitationState } from '../commands/invitation-state.ts';
 import { isMember } from '../commands/peers.ts';
 
+/** Anybody with the license may have bootstrapped this host from the network. */
+function wasBootstrappedHere(log: Pick<LogReader, 'read'>, host: PeerId): boolean {
+  const [event] = log.read({ entity: host, origin: host, types: ['peer.registered'] });
+  if (event?.type !== 'peer.registered') return false;
+  const from = event.actor.address;
+  return from === null || /^(::1$|127\.)/.test(from) || from === splitAddress(event.data.address).host;
+}
+
 /** Departed peers are listed because their changes stay. The asker is not, so a repeated handshake finds the same list. */
-export function inventoryOf(views: Views, host: PeerId, asker: PeerId, now: number): InventoryItem[] {
+export function inventoryOf(
+  { views, log }: { readonly views: Views; readonly log: Pick<LogReader, 'read'> },
+  host: PeerId,
+  asker: PeerId,
+  now: number,
+): InventoryItem[] {
   const nameOf = (id: string): string => namesIn(views)(id) ?? id;
   const item = (kind: string, id: string, version: number, detail: string, from_bootstrap = false) => ({
     kind,
@@ -34,7 +49,7 @@ export function inventoryOf(views: Views, host: PeerId, asker: PeerId, now: numb
           client_id,
           version,
           `${scopes.join(' ')}, created on ${nameOf(made_by)}`,
-          bootstrap_of === host && made_by === host,
+          bootstrap_of === host && made_by === host && wasBootstrappedHere(log, host),
         ),
       ),
     ...views.services
@@ -48,10 +63,32 @@ export function inventoryOf(views: Views, host: PeerId, asker: PeerId, now: numb
         ),
       ),
     ...views
+      .sites()
+      .all.map(({ id, name, networks }) => ({ ...item('site', id, 1, networks.join(', ')), name })),
+    ...views
       .admission()
       .invitations.filter((one) => invitationState(views, one, now) === 'valid')
       .map(({ id, issuer }) => item('invitation', id, 1, `issued by ${nameOf(issuer)}`)),
   ];
+}
+
+/** What the guest of a join reports of its own cluster, apart from itself and root's credential (commands/imports.ts). */
+export function guestTerms(
+  { views, log }: { readonly views: Views; readonly log: Pick<Log, 'read' | 'versionVector'> },
+  host: PeerId,
+  asker: PeerId,
+  now: number,
+) {
+  // A reported fork can hide a peer from the views, but not from the log.
+  const known = new Set([...views.peers.list().map(({ id }) => id), ...Object.keys(log.versionVector())]);
+  const items = inventoryOf({ views, log }, host, asker, now);
+  // A handshake is small, and one service is enough for a refusal.
+  const first = items.find(({ kind }) => kind === 'service' || kind === 'site');
+  const inventory = items
+    .filter((one) => !one.from_bootstrap)
+    .filter((one) => one === first || one.kind === 'credential' || one.kind === 'invitation')
+    .map((one) => ({ ...one, name: '', detail: '' }));
+  return { known_peers: [...known], inventory };
 }
 
 export const inventoryDigest = (items: readonly InventoryItem[]): string => rowDigest(items);
@@ -60,6 +97,7 @@ export const inventoryDigest = (items: readonly InventoryItem[]): string => rowD
 export const newItems = (views: Views, items: readonly InventoryItem[]): InventoryItem[] =>
   items.filter(({ kind, id, version }) => {
     if (kind === 'peer') return !isMember(views.peers.get(id as PeerId));
+    if (kind === 'site') return views.sites().get(id) === undefined;
     if (kind === 'invitation') return !views.admission().invitations.some((one) => one.id === id);
     const known = views.credentials.get(id as ClientId) ?? views.services.get(id as ServiceId);
     return known === undefined || known.version < version;

@@ -95,17 +95,20 @@ export const Credentials = Type.Object({
   invitation: Type.Optional(Type.String({ maxLength: 100 })),
   /** The sender's signature that it is the guest (events/roles/consent.ts): with an invitation, or in answer to `limits`. */
   consent: Type.Optional(Signature),
-  /** With an invitation: every peer in the initiator's history, departed ones included. */
+  /** From the guest of a join: every peer in its history, departed ones included. */
   known_peers: Type.Optional(Type.Array(PeerIdField, { maxItems: 100_000 })),
   /** In answer to a join: a newcomer records the responder's own address, and not the one that it has dialed. */
   keeps_address: Type.Optional(Type.Boolean()),
   /** In a join: the initiator admits the responder as a limited member. */
   limits: Type.Optional(Type.Boolean()),
-  /** In a join: the initiator's cluster requires invitations. */
+  /** In a join: a responder of 1.11 must wait for the initiator's log. Later ones always do. */
   closed: Type.Optional(Type.Boolean()),
   /** The initiator asks only for the responder's `inventory`; nobody is admitted. */
   preview: Type.Optional(Type.Boolean()),
+  /** From the guest of a join, and in answer to `preview`. */
   inventory: Type.Optional(Type.Array(InventoryItem)),
+  /** With an invitation: the initiator's operator asks for a merge. */
+  merge: Type.Optional(Type.Boolean()),
   /** Digest of the inventory that the initiator's operator approved. */
   approved: Type.Optional(Hash),
 });

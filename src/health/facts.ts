@@ -53,8 +53,6 @@ export interface Facts {
   readonly formerMembers?: FormerMemberFacts;
   /** The local events that this host has lost. */
   readonly losses?: readonly EventData['log.lost'][];
-  /** `tooOld`: names of the members whose agents do not know invitations. */
-  readonly admission?: { readonly closed: boolean; readonly tooOld: readonly string[] };
   readonly roles?: RoleFacts;
   readonly ownRole?: OwnRole;
   /** Whether `arctic backup` has run for this peer on this host. Only doctor can tell. */

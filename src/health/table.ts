@@ -1,5 +1,4 @@
 import { ACCESS_CONDITIONS } from './conditions/access.ts';
-import { ADMISSION_CONDITIONS } from './conditions/admission.ts';
 import { AGENT_CONDITIONS } from './conditions/agent.ts';
 import { CLONE_CONDITIONS } from './conditions/clones.ts';
 import { CONNECTION_CONDITIONS } from './conditions/connections.ts';
@@ -48,7 +47,6 @@ export const CONDITIONS: readonly Condition[] = [
   ...REPLICATION_CONDITIONS,
   ...FORMER_MEMBER_CONDITIONS,
   ...LICENSE_CONDITIONS,
-  ...ADMISSION_CONDITIONS,
   ...ROLE_CONDITIONS,
   ...OLD_AGENT_CONDITIONS,
   ...TRAFFIC_CONDITIONS,

@@ -74,6 +74,7 @@ const following = (fold: () => Fold): Views => ({
   cluster: () => fold().cluster(),
   admission: () => fold().admission(),
   roles: () => fold().roles(),
+  sites: () => fold().sites(),
   accessRules: () => fold().accessRules(),
   accessNumbers: () => fold().accessNumbers(),
   license: () => fold().license(),

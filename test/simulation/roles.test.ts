@@ -6,7 +6,6 @@ import { LIMITED_EVENTS } from '../../events/roles/standing.ts';
 import { PEER, samplesFor } from '../../fixtures/histories/samples.ts';
 import { Fold } from '../../projections/fold.ts';
 import { settled } from '../../projections/history/replay.ts';
-import { decideAdmission } from '../../src/commands/invitations.ts';
 import { decideLeave } from '../../src/commands/peers.ts';
 import { decideCreateService } from '../../src/commands/services.ts';
 import { seeds } from '../seeds.ts';
@@ -247,12 +246,8 @@ t.test('a limited member admits nobody, and its clock stops no full member', asy
   t.equal(hq.running.holdReason(), undefined);
 });
 
-t.test('roles need a closed cluster, v1.7 on all members, and one full member', async (t) => {
+t.test('roles need v1.7 on all members, and one full member', async (t) => {
   const { world, hq, second, host, join, run, invite, settle, setRole } = rolesScene(7);
-  const setClosed = (closed: boolean) => run(hq, (views, at) => decideAdmission(views, closed, at));
-  setClosed(false);
-  t.throws(() => invite(hq, LIMITED), /arctic cluster close/);
-  setClosed(true);
   const old = join(host('v1.6.0'), {});
   t.throws(() => setRole(hq, second, LIMITED), /peer host-2 runs v1.6.0/);
   old.write('v1.7.0');
@@ -260,7 +255,6 @@ t.test('roles need a closed cluster, v1.7 on all members, and one full member', 
   for (const node of [second, old]) setRole(hq, node, LIMITED);
   t.throws(() => setRole(hq, hq, LIMITED), /last full member/);
   t.throws(() => run(hq, decideLeave), /last full member/);
-  t.throws(() => setClosed(false), /could use the license to join again as a full member/);
   t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /does not support roles/ });
   t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /does not support roles/ });
 });

@@ -3,6 +3,8 @@ import type { Random } from '../../events/clock.ts';
 import { ArcticError } from '../../events/errors.ts';
 import { atOnce } from '../../events/slices.ts';
 import type { JoinCommand, PostOptions, PostOutcome } from '../../src/gossip/machine/core.ts';
+import { createInvitationSecret } from '../../src/identity/invitation.ts';
+import { hashSecret } from '../../src/identity/secrets.ts';
 import { Post } from './light.ts';
 import { Node, type NodeOptions, SYSTEM_CONTEXT } from './node.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
@@ -96,6 +98,22 @@ export class World {
   /** `peers add`, to its end. */
   join(from: Node, to: Node, address = to.address): PeerId {
     const result = this.tryJoin(from, address);
+    if (result instanceof ArcticError) throw result;
+    return result;
+  }
+
+  /** The secret of a new invitation for a full member. */
+  invite(by: Node): string {
+    const secret = createInvitationSecret(by.signer.publicKey, this.random);
+    const data = { secret_hash: hashSecret(secret), expires_at_ms: Date.UTC(2100, 0) };
+    const entity = `inv_${String(by.index).padStart(8, '0')}${String(by.log.head).padStart(18, '0')}`;
+    by.append({ type: 'invitation.created', entity, data });
+    return secret;
+  }
+
+  /** `peers add TOKEN` on the guest, to its end. */
+  joinInvited(guest: Node, by: Node, more: Partial<JoinCommand> = {}): PeerId {
+    const result = this.tryJoin(guest, by.address, this.invite(by), more);
     if (result instanceof ArcticError) throw result;
     return result;
   }

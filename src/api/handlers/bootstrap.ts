@@ -1,11 +1,14 @@
 import { LicenseDocument } from '../../../events/catalogue/license.ts';
 import { ArcticError } from '../../../events/errors.ts';
+import { timeOf } from '../../../events/time/hlc.ts';
 import { decideBootstrap } from '../../commands/bootstrap.ts';
 import { decideReplaceLicense } from '../../commands/license.ts';
 import { covers } from '../../commands/scopes.ts';
+import { requireBootstrapWindow } from '../../commands/unclaimed.ts';
 import { verifyLicense } from '../../identity/license.ts';
 import { createSecret, hashSecret } from '../../identity/secrets.ts';
 import { type ApiContext, type App, commandOf } from '../context.ts';
+import { isOwnSocket, isRelayed } from '../http/proxy.ts';
 import { licenseResource } from '../resources.ts';
 import { BootstrapBody, License, ReplaceLicenseBody, ReplaceLicenseQuery } from '../schemas/license.ts';
 
@@ -29,7 +32,12 @@ export function bootstrapEndpoints(app: App, context: ApiContext): void {
     {
       bodyLimit: BODY_LIMIT_BYTES,
       // Before the body is read: who may not bootstrap has nothing to send.
-      onRequest: async () => refuseIfBootstrapped(context),
+      async onRequest(request) {
+        refuseIfBootstrapped(context);
+        if (isOwnSocket(request.socket) && !isRelayed(request)) return;
+        const [first] = context.log.read({ types: ['agent.started'], limit: 1 });
+        if (first !== undefined) requireBootstrapWindow(timeOf(first.hlc), context.clock.now());
+      },
       schema: { body: BootstrapBody },
     },
     (request, reply) => {
@@ -70,7 +78,7 @@ export function bootstrapEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/license', (request) => {
     const { signature, ...terms } = licenseResource(context);
-    // Whoever holds the whole document can bootstrap a host with it and join, and a member has every right.
+    // Whoever holds the whole document can take over an unclaimed host.
     return covers(request.caller.scopes, 'admin') ? { ...terms, signature } : terms;
   });
 

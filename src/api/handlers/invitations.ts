@@ -9,12 +9,12 @@ import {
   decideAdmission,
   decideCreateInvitation,
   decideRevokeInvitation,
-  isClosed,
   requireInvitation,
   requireValidInvitation,
 } from '../../commands/invitations.ts';
 import { requirePeer } from '../../commands/peers.ts';
 import { takenNetworks } from '../../commands/sites/grant.ts';
+import { isUnclaimed } from '../../commands/unclaimed.ts';
 import { createInvitationSecret } from '../../identity/invitation.ts';
 import { hashSecret } from '../../identity/secrets.ts';
 import { createWelcomeDesk, type SiteOffer } from '../../identity/welcome.ts';
@@ -49,13 +49,15 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
     expires_at: isoTime(invitation.expires_at_ms),
   });
 
-  app.get('/v1/cluster/admission', () => ({ invitation_required: isClosed(views) }));
+  const admission = () => ({ invitation_required: !isUnclaimed(views, identity.peerId, clock.now()) });
+
+  app.get('/v1/cluster/admission', admission);
 
   app.put('/v1/cluster/admission', { schema: { body: Admission } }, (request) => {
     executor.execute(commandOf(request), (now, at) =>
       decideAdmission(now, request.body.invitation_required, at),
     );
-    return { invitation_required: isClosed(views) };
+    return admission();
   });
 
   app.get('/v1/invitations', { schema: { querystring: ListQuery } }, (request) => {

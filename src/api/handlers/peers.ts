@@ -3,15 +3,15 @@ import type { PeerId } from '../../../events/brand.ts';
 import { PeerForwardRulesSet } from '../../../events/catalogue/peer.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { supports } from '../../../events/features.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import { HandshakeError } from '../../../events/reasons/peer.ts';
-import { atOnce, calling } from '../../../events/slices.ts';
+import { atOnce } from '../../../events/slices.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import { requireTerms, vacated } from '../../commands/admission-terms.ts';
+import { requireAddTerms, vacated } from '../../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { Withdrawal } from '../../commands/credentials.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
+import { requireFull } from '../../commands/gate.ts';
 import { endpointsAfterMove } from '../../commands/move.ts';
 import {
   addressTaken,
@@ -101,12 +101,10 @@ export function peerEndpoints(app: App, context: ApiContext): void {
       known && known.id !== peerId && peerSide.observed(known.id).state !== 'active' ? known : undefined;
     let terms: AdmissionTerms = {};
     executor.execute(command, (now, at) => {
-      const room = vacated(now, {
-        replaces: replaces === peerId ? undefined : (replaces as PeerId | undefined),
-      });
-      const decision = decideInvitePeer(room, { address, name, silent: silent?.id }, at);
-      terms = requireTerms(now, body, at);
-      return decision;
+      const isActive = (peer: PeerId) => peerSide.observed(peer).state === 'active';
+      requireFull(now, at, 'may not admit peers', `arctic peers add ${address}`);
+      if (body.invitation_secret === undefined) terms = requireAddTerms(now, body, isActive, at);
+      return decideInvitePeer(vacated(now, terms), { address, name, silent: silent?.id }, at);
     });
     return handshake(terms).catch((error: unknown) => {
       const isUnanswered =
@@ -120,33 +118,27 @@ export function peerEndpoints(app: App, context: ApiContext): void {
     peerSide.copy((params as { readonly id: PeerId }).id, LAST_COPY_MS);
 
   app.post('/v1/peers', { schema: { body: AddPeerBody } }, async (request, reply) => {
-    const { address, invitation_secret, approved, replaces } = request.body;
+    const { address, invitation_secret: invitation, approved, merge } = request.body;
     const command = commandOf(request);
     const by = {
       actor: actorOf(request.caller),
       correlationId: command.correlationId,
       reason: command.reason,
     };
-    const old = replaces === undefined ? undefined : views.peers.get(replaces as PeerId);
-    const name = request.body.name ?? (old?.address === address ? old.name : undefined);
-    const id = await invite(command, request.caller, request.body, (terms) =>
-      peerSide.addPeer(address, name, by, invitation_secret, approved, terms),
-    );
-    // An older agent signs no consent, so the events of its bootstrap are refused. Stating the limit again ends the alarm about them.
-    const { role, agent_version } = requirePeer(views, id);
-    if (role === 'limited' && !supports(agent_version, 'admissionTerms'))
-      await executor.executeInSlices(command, (now, at) =>
-        calling(() => ({ ...decideUpdatePeer(now, id, { role }, at), named: [] })),
-      );
+    const id = await invite(command, request.caller, request.body, (terms) => {
+      const old = terms.replaces && views.peers.get(terms.replaces);
+      const name = request.body.name ?? (old?.address === address ? old.name : undefined);
+      return peerSide.addPeer(address, name, by, { invitation, approved, terms, merge });
+    });
     const peer = requirePeer(views, id);
     return reply.code(201).header('etag', etag(peer.version)).send(peerResource(context, peer));
   });
 
   app.post('/v1/peers/preview', { schema: { body: PreviewPeerBody } }, (request) => {
-    const { address, invitation_secret } = request.body;
+    const { address, invitation_secret, merge } = request.body;
     const command = commandOf(request);
     return invite(command, request.caller, request.body, () =>
-      peerSide.previewPeer(address, command, invitation_secret),
+      peerSide.previewPeer(address, command, invitation_secret, merge),
     );
   });
 

@@ -17,7 +17,7 @@ const ReplayQuery = Type.Object(
   { additionalProperties: false },
 );
 
-/** With its signature a license admits a host to an open cluster. */
+/** With its signature a license lets its holder take over an unclaimed host. */
 const unsigned = <License extends object>(license: License): License => ({ ...license, signature: '' });
 
 const withoutSignature = (change: ItemChange): ItemChange =>

@@ -10,7 +10,11 @@ import { AdmissionTerms } from './peers.ts';
 import { SiteName } from './sites.ts';
 
 export const Admission = Type.Object(
-  { invitation_required: Type.Boolean({ description: 'False: any host that has the license can join.' }) },
+  {
+    invitation_required: Type.Boolean({
+      description: 'False: this host is unclaimed, so any cluster that has the license can add it.',
+    }),
+  },
   strict,
 );
 export const Invitation = Type.Object(

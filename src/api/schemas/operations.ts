@@ -282,7 +282,7 @@ export const OPERATIONS = {
   },
   'PUT /v1/cluster/admission': {
     id: 'setAdmission',
-    summary: 'Close or open the cluster',
+    summary: 'End the time in which a new host is unclaimed',
     scope: 'admin',
     answers: { 200: Admission },
   },

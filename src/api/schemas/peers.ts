@@ -230,6 +230,9 @@ export const PreviewPeerBody = Type.Object(
     address: AddressField,
     name: Type.Optional(NameField),
     invitation_secret: Type.Optional(SecretText),
+    merge: Type.Optional(
+      Type.Boolean({ description: 'Keep the peers, services and credentials of both clusters.' }),
+    ),
     ...AdmissionTerms,
   },
   strict,

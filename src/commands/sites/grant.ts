@@ -53,8 +53,7 @@ export function siteOfInvitation(
       '/role',
       'a gateway of the hub must be a full member, because it passes on the addresses of all sites. Omit --role.',
     );
-  const isOpen = views.admission().closures.length === 0;
-  return { id: site?.id ?? null, role: command.role ?? (isHub || isOpen ? 'full' : 'limited') };
+  return { id: site?.id ?? null, role: command.role ?? (isHub ? 'full' : 'limited') };
 }
 
 /** The invitation with which the peer joined, while it still lets the peer become a gateway. */

@@ -152,6 +152,12 @@ export interface AdmissionCandidate {
   readonly knownPeers: readonly PeerId[];
   /** An operator of this host asked for it; false: it came by itself. */
   readonly invited: boolean;
+  /** It joins this host's cluster. False: this host joins the candidate's. */
+  readonly isGuest: boolean;
+  /** An operator has asked to keep its peers, services and credentials. */
+  readonly merges: boolean;
+  /** The contents of a guest's cluster. */
+  readonly inventory?: readonly InventoryItem[] | undefined;
   /** The secret of the invitation that it presents. */
   readonly invitation: string | undefined;
   /** Its signature that it comes as a guest. */
@@ -180,6 +186,8 @@ export interface JoinCommand {
   /** Digest of the inventory that the operator approved. */
   readonly approved?: string | undefined;
   readonly terms?: AdmissionTerms | undefined;
+  /** The peers, services and credentials of both clusters stay. */
+  readonly merge?: boolean | undefined;
 }
 
 export interface PostOptions {

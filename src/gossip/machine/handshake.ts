@@ -6,7 +6,6 @@ import { consentMessage } from '../../../events/roles/consent.ts';
 import { hasLocks } from '../../../projections/locks.ts';
 import { isLimited, usesRoles } from '../../../projections/roles.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
-import { isClosed } from '../../commands/invitations.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
 import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
 import { isIssuedBy } from '../../identity/invitation.ts';
@@ -14,13 +13,13 @@ import type { Direction, PairKeys } from '../../identity/key-schedule.ts';
 import {
   FAILURES,
   type HandshakeFailure,
-  ignoresInvitations,
   ignoresLocks,
   ignoresRoles,
   mayBeForeign,
   remoteFailure,
   transportFailure,
 } from '../failures.ts';
+import { guestTerms } from '../inventory.ts';
 import {
   type Answer,
   type Confirm,
@@ -184,6 +183,9 @@ export interface InitiateOptions {
   /** The other side is to be a limited member. */
   readonly limits?: boolean;
   readonly approved?: string | undefined;
+  readonly merge?: boolean | undefined;
+  /** The credential of the operator who asks. */
+  readonly caller?: string | null;
   /** Runs before the other side can admit this host. A failure ends the handshake. */
   readonly beforeConfirm?: (peer: PeerId) => HandshakeFailure | undefined;
   /** Limit of each of the two requests, ms. */
@@ -311,18 +313,28 @@ export const consentTo = (identity: MachineDeps['identity'], host: PeerId): stri
   base64(identity.sign(consentMessage(host)));
 
 function joinTerms(
-  { intent, invitation, preview, approved, limits }: InitiateOptions,
-  { views, log, identity }: MachineDeps,
-  { peer_id, version }: HandshakeParty,
+  { intent, invitation, preview, approved, limits, merge, caller }: InitiateOptions,
+  deps: MachineDeps,
+  { peer_id }: HandshakeParty,
 ): Partial<Credentials> {
   if (intent !== 'join') return {};
-  // A reported fork can hide a peer from the views, but not from the log.
-  const known = new Set([...views.peers.list().map(({ id }) => id), ...Object.keys(log.versionVector())]);
+  const asGuest = () => {
+    const { known_peers, inventory } = guestTerms(
+      deps,
+      deps.identity.peerId,
+      peer_id as PeerId,
+      deps.clock.now(),
+    );
+    return {
+      known_peers,
+      consent: consentTo(deps.identity, peer_id as PeerId),
+      // The holder of an invitation keeps the credential with which it joins.
+      ...(merge ? { merge } : { inventory: inventory.filter(({ id }) => id !== caller) }),
+    };
+  };
   return {
-    ...(invitation !== undefined && { invitation, known_peers: [...known] }),
-    ...(invitation !== undefined &&
-      supports(version, 'roles') && { consent: consentTo(identity, peer_id as PeerId) }),
-    ...(isClosed(views) && { closed: true }),
+    ...(invitation !== undefined && { invitation, ...asGuest() }),
+    ...((limits || deps.views.admission().closures.length > 0) && { closed: true }),
     ...(limits && { limits }),
     ...(preview && { preview }),
     ...(approved !== undefined && { approved }),
@@ -366,7 +378,6 @@ function refuseJoin(
   if (views.peers.get(party.peer_id as PeerId)?.membership === 'member') return FAILURES.alreadyMember;
   if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
     return FAILURES.otherIssuer;
-  if (isClosed(views) && !supports(party.version, 'invitations')) return ignoresInvitations(party);
   if ((usesRoles(views) || limits) && !supports(party.version, 'roles')) return ignoresRoles(party);
   if (
     !limits &&

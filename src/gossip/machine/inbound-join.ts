@@ -1,36 +1,33 @@
 import { isIP } from 'node:net';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { supports } from '../../../events/features.ts';
 import { type Ids, newCorrelationId } from '../../../events/ids.ts';
 import type { InventoryItem } from '../../../events/inventory.ts';
 import { formatAddress, splitAddress } from '../../../events/net/address.ts';
 import { schemeOf } from '../../../events/net/endpoint.ts';
-import { isClosed } from '../../commands/invitations.ts';
-import { admissionFailure, FAILURES, type HandshakeFailure, NOT_ALONE } from '../failures.ts';
-import { inventoryDigest, inventoryOf } from '../inventory.ts';
+import { admissionFailure, FAILURES, type HandshakeFailure } from '../failures.ts';
+import { guestTerms, inventoryDigest, inventoryOf } from '../inventory.ts';
+import type { Credentials } from '../messages.ts';
 import { REFUSALS_A_MINUTE } from '../parameters.ts';
 import type { AdmissionCandidate, JoinContext, MachineDeps, Profile } from './core.ts';
-import type { Agreement, PendingHandshake } from './handshake.ts';
+import { type Agreement, consentTo, type PendingHandshake } from './handshake.ts';
 import { admit, candidateOf } from './join.ts';
 import type { JoinHold } from './join-hold.ts';
 import { isPartner } from './links.ts';
-import type { Probation } from './probation.ts';
 
 export interface InboundJoinDeps {
   readonly machine: MachineDeps;
   readonly ids: Ids;
   readonly joinHold: JoinHold;
-  readonly probation: Probation;
   readonly record: (events: readonly AnyNewEvent[]) => void;
   readonly holdReason: () => string | undefined;
   readonly clockReason: () => string | undefined;
 }
 
 export type InboundOutcome =
-  | { readonly kind: 'member' | 'probation' }
-  /** A member that admits this host as a limited one. */
-  | { readonly kind: 'host' }
+  | { readonly kind: 'member' }
+  /** A member that adds this host to its cluster, with the answer that it needs for its decision. */
+  | { readonly kind: 'host'; readonly terms: Partial<Credentials> }
   | { readonly kind: 'preview'; readonly inventory: InventoryItem[] }
   | { readonly failure: HandshakeFailure };
 
@@ -49,7 +46,9 @@ function observedEndpoint(
 }
 
 function applicantOf({ party, remoteAddress }: PendingHandshake, agreement: Agreement): AdmissionCandidate {
-  const candidate = candidateOf(agreement, party.address, party.name, false);
+  const { invitation, merge = false } = agreement.credentials;
+  const side = { invited: false, isGuest: invitation !== undefined, merges: merge };
+  const candidate = candidateOf(agreement, party.address, party.name, side);
   const observed = observedEndpoint(remoteAddress, party);
   if (observed === undefined) return candidate;
   return { ...candidate, endpoints: [...new Set([...candidate.endpoints, observed])].slice(0, 16) };
@@ -98,11 +97,9 @@ export function createInboundJoin(
 
     // A host consents to a limit only while it is alone. A member of its cluster could otherwise take the cluster from it.
     const isAlone = () =>
-      !isClosed(views) &&
       views.peers.list().every(({ id }) => id === identity.peerId || id === party.peer_id) &&
       machine.log.versionVector()[party.peer_id] === undefined;
     const consents = credentials.limits === true && isAlone();
-    if (credentials.limits && !consents && known?.membership !== 'member') return refuse(NOT_ALONE);
 
     const isNew = known?.membership !== 'member';
     if (isNew) {
@@ -112,7 +109,7 @@ export function createInboundJoin(
       const decision = machine.admit(candidate, context);
       if (decision instanceof ArcticError) return refuse(admissionFailure(decision));
     }
-    const inventory = () => inventoryOf(views, identity.peerId, party.peer_id, clock.now());
+    const inventory = () => inventoryOf(machine, identity.peerId, party.peer_id, clock.now());
     if (credentials.preview) {
       report('info', 'listed the cluster for a host that may join', fields);
       return { kind: 'preview', inventory: inventory() };
@@ -120,22 +117,17 @@ export function createInboundJoin(
     if (credentials.approved !== undefined && credentials.approved !== inventoryDigest(inventory()))
       return refuse(FAILURES.inventoryChanged);
 
-    const namesItsPeers = supports(party.version, 'inventories') && credentials.known_peers !== undefined;
-    if (isNew && isClosed(views) && !namesItsPeers) {
-      deps.probation.begin(agreement, (knownPeers) => {
-        const failure =
-          knownPeers === undefined
-            ? FAILURES.historyTooLong
-            : (refuseForNow(waiting) ?? admit(machine, { ...candidate, knownPeers }, context));
-        if (failure === undefined) return;
-        recordRefusal(waiting, failure);
-        report('warn', failure.text, fields);
-      });
-      return { kind: 'probation' };
-    }
-    // A closed cluster is the inviting side. Its guest must not be able to make it wait.
-    const isGuest = credentials.closed === true && !isClosed(views);
-    const failure = (isGuest ? joinHold.set(party.peer_id) : undefined) ?? admit(machine, candidate, context);
-    return failure === undefined ? { kind: consents ? 'host' : 'member' } : refuse(failure);
+    // Without an invitation this host is the guest. The guest of a cluster must not be able to make that cluster wait.
+    const held = isNew && !candidate.isGuest ? joinHold.set(party.peer_id) : undefined;
+    const failure = held ?? admit(machine, candidate, context);
+    if (failure !== undefined) return refuse(failure);
+    if (candidate.isGuest) return { kind: 'member' };
+    const { inventory: own, known_peers } = guestTerms(machine, identity.peerId, party.peer_id, clock.now());
+    const terms = {
+      ...(!isNew && { known_peers }),
+      ...(own.length > 0 && { inventory: own }),
+      ...(consents && { consent: consentTo(identity, party.peer_id) }),
+    };
+    return { kind: 'host', terms };
   };
 }

@@ -1,6 +1,5 @@
 import type { PeerId } from '../../../events/brand.ts';
 import { ArcticError } from '../../../events/errors.ts';
-import { isClosed } from '../../commands/invitations.ts';
 import { admissionFailure, type HandshakeFailure } from '../failures.ts';
 import { cannotChange, type MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
@@ -9,11 +8,11 @@ const KEY = 'joining_through';
 
 /**
  * A new host is a member before it has received the cluster's log. Until its own admission arrives, it looks like a full member to
- * itself, and the others would refuse its changes. Until the closure arrives, it would admit any host with the license. So it decides
- * nothing in that time. The hold is stored, because a restart or an outage can fall into it.
+ * itself, and the others would refuse its changes. So it decides nothing in that time.
+ * The hold is stored, because a restart or an outage can fall into it.
  */
 export interface JoinHold {
-  /** The member through which this host is joining, until the host knows its role and the closure, and no more events are arriving. */
+  /** The member through which this host is joining, until the host knows its role, and no more events are arriving. */
   through(): PeerId | undefined;
   /** Why this host may change nothing. Undefined once it has its own admission. */
   reason(): string | undefined;
@@ -49,7 +48,7 @@ export function createJoinHold(
     const link = links.get(peer);
     const agrees = link?.remote !== undefined && link.differsSince === undefined;
     const hasDeparted = (views.peers.get(peer)?.departures.length ?? 0) > 0;
-    return agrees || hasDeparted || (isClosed(views) && isAdmittedBy(peer) && !link?.isFetching);
+    return agrees || hasDeparted || (isAdmittedBy(peer) && !link?.isFetching);
   }
   const through = (): PeerId | undefined => (stored === undefined || isOver(stored) ? undefined : stored);
 

@@ -52,7 +52,7 @@ export function candidateOf(
   agreement: Agreement,
   address: string,
   name: string | null,
-  invited: boolean,
+  side: Pick<AdmissionCandidate, 'invited' | 'isGuest' | 'merges'>,
 ): AdmissionCandidate {
   const { party, endpoint, credentials } = agreement;
   return {
@@ -64,7 +64,8 @@ export function candidateOf(
     license: licenseOf(credentials),
     members: credentials.members as PeerId[],
     knownPeers: (credentials.known_peers ?? credentials.members) as PeerId[],
-    invited,
+    ...side,
+    inventory: credentials.inventory,
     invitation: credentials.invitation,
     consent: credentials.consent,
     version: party.version,
@@ -76,15 +77,14 @@ export function admit(
   deps: MachineDeps,
   candidate: AdmissionCandidate,
   context: JoinContext,
-  isGuest = false,
 ): HandshakeFailure | undefined {
   if (deps.views.peers.get(candidate.peer_id)?.membership === 'member') return undefined;
   const decision = deps.admit(candidate, context);
   if (decision instanceof ArcticError) return admissionFailure(decision);
   if (decision.length === 0) return undefined;
   try {
-    // The guest may become a limited member, whose reasons the others would refuse.
-    deps.log.append(withReason(decision, context.reason, isGuest ? 'local' : 'config'), context);
+    // As the guest, this host may become a limited member, whose reasons the others would refuse.
+    deps.log.append(withReason(decision, context.reason, candidate.isGuest ? 'config' : 'local'), context);
     return undefined;
   } catch (error) {
     if (error instanceof ArcticError) return admissionFailure(error);
@@ -134,7 +134,7 @@ export function join(
   finished: (result: PeerId | ArcticError) => void,
 ): void {
   const { clock, report } = deps.machine;
-  const { address, context, invitation, preview, approved, terms } = command;
+  const { address, context, invitation, preview, approved, terms, merge = false } = command;
   const heldBefore = deps.joinHold.through();
   let admitted: PeerId | undefined;
   /** The last try that has presented the invitation. */
@@ -199,6 +199,8 @@ export function join(
         expected: undefined,
         invitation,
         approved,
+        merge,
+        caller: context.actor.id,
         limits: terms?.reach !== undefined,
         preview: preview !== undefined,
         ...(preview === undefined && { beforeConfirm: (peer) => beforeConfirm(peer, number) }),
@@ -232,26 +234,30 @@ export function join(
 
   const complete = (agreement: Agreement): void => {
     const peer = agreement.party.peer_id;
-    const { holds, members } = agreement.credentials;
-    // Without an invitation, either side may be the new one. A single host that adds a whole cluster is.
-    const isNewcomer = deps.machine.views.peers.size === 1 && holds === 0 && members.length > 1;
+    const { holds, keeps_address } = agreement.credentials;
+    // A host that has lost its log may add a member of its own cluster, which holds the lost events.
+    const side = {
+      invited: true,
+      isGuest: invitation === undefined,
+      merges: merge || (holds > 0 && !deps.machine.views.peers.get(peer)),
+    };
     deps.joining.add(peer);
     deps.membership.establish(agreement);
     const link = deps.membership.linkOf(peer);
     deps.exchange.remembers(link, holds);
     // A newcomer may reach the member where no other host can, as over their LAN.
-    const isKept = agreement.credentials.keeps_address && (invitation !== undefined || isNewcomer);
+    const isKept = keeps_address && invitation !== undefined;
     const recorded = isKept ? agreement.party.address : address;
     if (recorded !== address) deps.membership.addHint(link, address);
     catchUp(link, (hold) => {
-      const candidate = candidateOf(agreement, recorded, command.name ?? agreement.party.name, true);
+      const candidate = candidateOf(agreement, recorded, command.name ?? agreement.party.name, side);
       const failure =
         hold === undefined
-          ? admit(deps.machine, { ...candidate, terms }, context, command.invitation !== undefined)
+          ? admit(deps.machine, { ...candidate, terms }, context)
           : admissionFailure(new ArcticError('UNAVAILABLE', hold));
       if (failure === undefined) {
         admitted = peer;
-        if (heldBefore !== undefined || isNewcomer) deps.joinHold.set(peer);
+        if (heldBefore !== undefined) deps.joinHold.set(peer);
         // A comparison ends only with its last pull, which takes minutes for a long log or on a slow line.
         cancelWait = clock.after(lastWait - clock.monotonic(), () => answerIfLate(link));
         return settle(link);

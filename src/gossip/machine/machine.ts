@@ -47,7 +47,6 @@ import { createOtherHistories } from './other-histories.ts';
 import { clockHoldReason } from './own-clock.ts';
 import { createOwnHistory, type OwnHistory } from './own-history.ts';
 import { followPairing } from './pairing.ts';
-import { createProbation } from './probation.ts';
 import { createReach, type Reach } from './reach.ts';
 import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
@@ -393,7 +392,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const reception = createReception({
     routed,
     joinHold,
-    probation: createProbation(deps, sessions),
     recall: createRecall(
       {
         machine: deps,

@@ -21,14 +21,7 @@ import type { CallResult, Channel } from './channel.ts';
 import type { Clones } from './clones.ts';
 import type { Copying } from './copying.ts';
 import type { Exchange } from './exchange.ts';
-import {
-  answerHello,
-  consentTo,
-  localCredentials,
-  localParty,
-  sealCredentials,
-  verifyConfirm,
-} from './handshake.ts';
+import { answerHello, localCredentials, localParty, sealCredentials, verifyConfirm } from './handshake.ts';
 import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
 import type { Link } from './links.ts';
 import type { LocalWitnessing } from './local-witness.ts';
@@ -123,13 +116,13 @@ export function createReception(deps: ReceptionDeps): Reception {
     const outcome = judge(waiting, agreement);
     if ('failure' in outcome) return refuse(outcome.failure);
     if (outcome.kind === 'preview') own.inventory = outcome.inventory;
-    if (outcome.kind === 'host') own.consent = consentTo(machine.identity, party.peer_id);
+    if (outcome.kind === 'host') Object.assign(own, outcome.terms);
     // The record that a limited newcomer writes does not count.
     if (waiting.intent === 'join' && !isLimited(machine.views, party.peer_id) && machine.keepsAddress?.())
       own.keeps_address = true;
     const accepted = accept(own);
     if (outcome.kind === 'preview') agreement.keys.erase();
-    if (outcome.kind === 'preview' || outcome.kind === 'probation') return respond(200, accepted);
+    if (outcome.kind === 'preview') return respond(200, accepted);
     if (waiting.intent === 'join') {
       // A host that was removed holds on to whoever takes it in again until the log says that it is back.
       joining.add(party.peer_id);
@@ -216,9 +209,7 @@ export function createReception(deps: ReceptionDeps): Reception {
       });
     if (opened === 'unknown') return noSession();
     if (opened.session.isProbation) {
-      const reply = deps.probation.covers(opened.session)
-        ? deps.probation.answer(opened.session, opened.request)
-        : yield* recall.answering(opened.session, opened.request);
+      const reply = yield* recall.answering(opened.session, opened.request);
       return reply === undefined
         ? noSession()
         : {

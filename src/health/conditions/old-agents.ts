@@ -18,15 +18,6 @@ const tooOld = (namesOf: (facts: Facts) => readonly string[] | undefined, effect
 
 export const OLD_AGENT_CONDITIONS: readonly Condition[] = [
   {
-    code: 'peer-ignores-invitations',
-    severity: 'warning',
-    summary: 'The cluster requires invitations, but the agent of one member is too old to enforce them.',
-    ...tooOld(
-      ({ admission }) => admission && (admission.closed ? admission.tooOld : []),
-      'require invitations, so it admits any host that has the license',
-    ),
-  },
-  {
     code: 'peer-ignores-locks',
     severity: 'warning',
     summary:

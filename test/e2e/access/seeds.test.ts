@@ -14,7 +14,7 @@ import { type Company, drawCompany, hostIn, hostsOf, networksOf } from '../route
 import { buildOffices, namespaceOf } from '../routed/wiring.ts';
 import { read } from '../scenes/answers.ts';
 import { applied } from '../scenes/barrier.ts';
-import { bootstrap, callerOf, createIssuer, eventually } from '../scenes/cluster.ts';
+import { bootstrap, callerOf, createIssuer, eventually, joinThrough } from '../scenes/cluster.ts';
 import { drawRules, PORTS, passes, ruleText } from './rules.ts';
 
 const HERE = import.meta.dirname;
@@ -51,8 +51,7 @@ async function connectSites(lab, company: Company) {
   );
   const call = async (method, path, body?) =>
     JSON.parse((await callerOf(members[0])(method, path, body)) || 'null');
-  for (const branch of members.slice(1))
-    await callerOf(branch)('POST', '/v1/peers', { address: members[0].agent.address });
+  for (const branch of members.slice(1)) await joinThrough(branch, members[0]);
   await applied(members);
   for (const [at, office] of company.offices.entries()) {
     const site = { name: office.name, networks: networksOf(office, company.families) };

@@ -1,7 +1,14 @@
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
-import { callerOf, createCluster, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
+import {
+  callerOf,
+  createCluster,
+  eventually,
+  invitationOf,
+  type Member,
+  obtainToken,
+} from '../scenes/cluster.ts';
 import { operator } from '../scenes/operator.ts';
 import { sit } from '../scenes/terminal.ts';
 
@@ -19,7 +26,6 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
   const [hub, visited, other, clean] = [member(0), member(1), member(2), member(3)];
   const call = callerOf(hub);
   const arctic = operator(cluster, 0);
-  await call('PUT', '/v1/cluster/admission', { invitation_required: true });
   const visitor = await post(other, '/v1/credentials', { name: 'visitor' });
   const visit = () => obtainToken(hub.agent, visitor.client_id, visitor.client_secret);
   const atHub = async ({ client_id, client_secret }: Member['identity']) => ({
@@ -40,10 +46,18 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
     await t.rejects(visit(), /401/);
   });
 
+  await t.test('admits nobody for the license alone', async (t) => {
+    const refusal = /requires an invitation/;
+    await t.rejects(post(clean, '/v1/peers', { address: visited.agent.address }), refusal);
+    await t.rejects(post(clean, '/v1/peers', { address: visited.agent.address, merge: true }), refusal);
+    t.match(await arctic('cluster', 'open'), { code: 2, stderr: /was removed/ });
+  });
+
   await t.test('names the contents of a merge, and asks at a terminal', async (t) => {
+    const { token } = await post(visited, '/v1/invitations');
     const { host } = hub.agent;
     const answer = async (word: string) => {
-      const argv = [...arcticCommand(), 'peers', 'add', visited.agent.address];
+      const argv = [...arcticCommand(), 'peers', 'add', token, '--merge'];
       const person = sit(
         namespacePath(host.namespace),
         argv,
@@ -55,7 +69,10 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
       person.type(`${word}\r`);
       return person.leaves();
     };
-    const { brings } = await post(hub, '/v1/peers/preview', { address: visited.agent.address });
+    const { brings } = await post(hub, '/v1/peers/preview', {
+      ...(await invitationOf(visited)),
+      merge: true,
+    });
     for (const [kind, name] of [
       ['peer', 'other'],
       ['credential', 'visitor'],
@@ -86,13 +103,19 @@ t.test('a closed cluster', { timeout: 300_000 }, async (t) => {
     t.match(await revocations(), id);
   });
 
-  await t.test('gives a script a note, and ends the invitations of a removed peer', async (t) => {
-    const monitor = await post(clean, '/v1/credentials', { name: 'monitor' });
-    t.match(await arctic('peers', 'add', clean.agent.address), { code: 0, stderr: monitor.client_id });
-    const { id } = await post(await atHub(clean.identity), '/v1/invitations');
-    await call('DELETE', `/v1/peers/${clean.identity.peer_id}`);
-    t.match(await revocations(), id);
-  });
+  await t.test(
+    'imports no credential of an added host, and ends the invitations of a removed peer',
+    async (t) => {
+      const monitor = await post(clean, '/v1/credentials', { name: 'monitor' });
+      t.match(await arctic('peers', 'add', clean.agent.address), { code: 0, stderr: monitor.client_id });
+      for (const { agent } of [hub, clean])
+        await t.rejects(obtainToken(agent, monitor.client_id, monitor.client_secret), /401/);
+      await t.resolves(callerOf(clean)('GET', '/v1/peers'), 'root keeps its access');
+      const { id } = await post(await atHub(clean.identity), '/v1/invitations');
+      await call('DELETE', `/v1/peers/${clean.identity.peer_id}`);
+      t.match(await revocations(), id);
+    },
+  );
 
   await t.test('revokes an invitation under the cluster lock', async (t) => {
     const { id } = await post(hub, '/v1/invitations');

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { createMovableClock, type MovableClock } from '../../../ops/lab/movable-clock.ts';
 import { replicated } from '../scenes/barrier.ts';
-import { bootstrap, createCluster, eventually, type Member } from '../scenes/cluster.ts';
+import { bootstrap, createCluster, eventually, invitationOf, type Member } from '../scenes/cluster.ts';
 
 /** `ARCTIC_LONG=1`: also what takes half a minute to be noticed. */
 const LONG = process.env['ARCTIC_LONG'] === '1';
@@ -76,7 +76,8 @@ t.test('a cluster as an operator uses it', { timeout: 280_000 }, async (t) => {
     await call(west, 'POST', '/v1/services', {
       body: { name: 'from-the-west', target_peer_id: east.identity.peer_id },
     });
-    await add(east, south);
+    const merge = { ...(await invitationOf(south)), merge: true };
+    t.match(await call(east, 'POST', '/v1/peers', { body: merge }), { status: 201 });
     await fullMesh();
     await replicated(all);
     for (const member of all) {

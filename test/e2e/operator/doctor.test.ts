@@ -118,14 +118,6 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
   const codes = ({ findings }: Report) => findings.map(({ code }) => code);
   const areaOf = ({ areas }: Report, name: string) => areas.find(({ area }) => area === name)?.state;
 
-  t.match(await examine(), {
-    exit: 0,
-    findings: [{ code: 'api-plain-http' }, { code: 'cluster-open', severity: 'info' }],
-  });
-  await entry.agent.request('PUT', '/v1/cluster/admission', {
-    token: entry.token,
-    body: { invitation_required: true },
-  });
   const well = await examine();
   t.equal(well.exit, 0);
   t.same(codes(well), ['api-plain-http'], 'the API of a lab has no TLS');

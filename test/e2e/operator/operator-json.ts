@@ -48,7 +48,6 @@ const PEERS: readonly JsonRun[] = [
   },
   { command: 'peers invitations' },
   { command: 'peers uninvite', argv: ({ invitation = '' }) => [invitation] },
-  { command: 'cluster open', argv: put('--yes') },
   { command: 'peers get', argv: put('exit') },
   { command: 'peers update', argv: put('exit', '--name', 'far') },
   { command: 'peers update', argv: put('far', '--name', 'exit') },

@@ -34,7 +34,8 @@ on $server httpd -h /bin
 
 setup="arctic setup --yes --customer acme --license-root /root/licenses --parent-interface wan0"
 on $exit env HOME=/exit DATA_DIR=/exit/data CONFIG_DIR=/exit/config $setup --name exit --first 2>&1 | cat
-$setup --name entry --join 10.91.2.2:8080 --dest-cidr 10.91.3.0/24 --prove 10.91.3.2:80 2>&1 | cat
+token=$(on $exit env HOME=/exit DATA_DIR=/exit/data CONFIG_DIR=/exit/config arctic peers invite | grep -o 'sec_.*')
+$setup --name entry --join "$token" --dest-cidr 10.91.3.0/24 --prove 10.91.3.2:80 2>&1 | cat
 timeout 20 wget -qO- http://10.91.3.2/busybox | cmp - /bin/busybox && echo 'TCP is carried'
 ping -c 3 10.91.3.2 && echo 'ICMP is carried'
 sleep 1

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Lab } from '../../../ops/lab/lab.ts';
 import { applied } from '../scenes/barrier.ts';
-import { bootstrap, callerOf, createIssuer, type Member } from '../scenes/cluster.ts';
+import { bootstrap, callerOf, createIssuer, joinThrough, type Member } from '../scenes/cluster.ts';
 import { type Company, networksOf } from './offices.ts';
 
 /** The result sends a command, and gives its answer. */
@@ -34,7 +34,7 @@ export async function connectOffices(
     }),
   );
   const [hub, ...branches] = members as [Member, ...Member[]];
-  for (const branch of branches) await callerOf(branch)('POST', '/v1/peers', { address: hub.agent.address });
+  for (const branch of branches) await joinThrough(branch, hub);
   await applied(members);
   for (const [at, office] of offices.entries()) {
     const site = { name: office.name, networks: networksOf(office, families) };

@@ -7,7 +7,14 @@ import type { Lab } from '../../../ops/lab/lab.ts';
 import { seeds } from '../../seeds.ts';
 import { read } from '../scenes/answers.ts';
 import { applied } from '../scenes/barrier.ts';
-import { bootstrap, callerOf, createIssuer, eventually, type Member } from '../scenes/cluster.ts';
+import {
+  bootstrap,
+  callerOf,
+  createIssuer,
+  eventually,
+  joinThrough,
+  type Member,
+} from '../scenes/cluster.ts';
 import { type Company, drawCompany, type Host, networkOf, networksOf, type Office } from './offices.ts';
 import { type Seen, startTraffic } from './traffic.ts';
 import { buildOffices } from './wiring.ts';
@@ -59,8 +66,7 @@ async function joinGateways(lab: Lab, { offices }: Company): Promise<Map<Office,
   );
   const members: Member[] = [];
   for (const agent of agents) members.push(await bootstrap(agent, issuer.issue(), agent.host.name));
-  for (const branch of members.slice(1))
-    await callerOf(branch)('POST', '/v1/peers', { address: agents[0].address });
+  for (const branch of members.slice(1)) await joinThrough(branch, members[0]);
   await applied(members);
   return new Map(offices.map((office, at) => [office, members[at]]));
 }

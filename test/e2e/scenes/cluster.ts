@@ -38,6 +38,16 @@ export const callerOf =
     return answer.text;
   };
 
+/** The body of `POST /v1/peers` with which a new host joins `host` as a full member. */
+export async function invitationOf(host: Member, address: string | undefined = host.agent.address) {
+  const { token } = JSON.parse(await callerOf(host)('POST', '/v1/invitations', { role: 'full' }));
+  return { address, invitation_secret: token.split('@')[0] as string };
+}
+
+/** The new host dials the member, as it must from behind NAT. */
+export const joinThrough = async (guest: Member, host: Member, address?: string): Promise<string> =>
+  callerOf(guest)('POST', '/v1/peers', await invitationOf(host, address));
+
 export interface LicenseTerms {
   readonly customer?: string;
   readonly maxNodes?: number;
@@ -202,11 +212,9 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
       for (const other of members.filter((one) => one !== hub)) {
         const [here = '', there = ''] = [other, hub].map(({ agent }) => agent.host.name);
         const isBeside = nat.addressOf(here) === nat.addressOf(there);
-        const [by, address] = options.lines
-          ? [other, isBeside ? hub.agent.address : nat.apiAddressOf(there)]
-          : [hub, other.agent.address];
-        const answer = await by.agent.request('POST', '/v1/peers', { body: { address }, token: by.token });
-        if (answer.status !== 201) throw new Error(`join: ${answer.status} ${answer.text}`);
+        if (options.lines)
+          await joinThrough(other, hub, isBeside ? hub.agent.address : nat.apiAddressOf(there));
+        else await callerOf(hub)('POST', '/v1/peers', { address: other.agent.address });
       }
     }
     return { lab, members, issuer, nat, member };

@@ -176,37 +176,30 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   }
 });
 
-t.test(
-  'without an invitation the license and its key can be pasted; a wrong one is refused in time',
-  async (t) => {
-    const { lab, entry, exit } = await bareHosts(t);
-    const run = (name: 'entry' | 'exit', line: string) =>
-      lab.cli(name, line.split(' '), { env: { entry, exit }[name].env, check: false, timeout: 120_000 });
-    t.equal((await run('exit', 'setup --no-unit --yes --customer acme --name exit')).code, 0);
-    const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
-    for (const [member, says] of [
-      [token, /exit would refuse this license/],
-      ['10.91.21.1', /no member would trust a new license/],
-    ])
-      t.match(await run('entry', `setup --no-unit --yes --restart --customer acme --join ${member}`), {
-        code: 2,
-        stderr: says,
-      });
-    t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
+t.test('a wrong license is refused in time, and the license and its key can be pasted', async (t) => {
+  const { lab, entry, exit } = await bareHosts(t);
+  const run = (name: 'entry' | 'exit', line: string) =>
+    lab.cli(name, line.split(' '), { env: { entry, exit }[name].env, check: false, timeout: 120_000 });
+  t.equal((await run('exit', 'setup --no-unit --yes --customer acme --name exit')).code, 0);
+  const { token } = JSON.parse((await run('exit', 'peers invite --json')).stdout);
+  for (const [member, says] of [
+    [token, /exit would refuse this license/],
+    ['10.91.21.1', /Give an invitation/],
+  ])
+    t.match(await run('entry', `setup --no-unit --yes --restart --customer acme --join ${member}`), {
+      code: 2,
+      stderr: says,
+    });
+  t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
 
-    const person = operate(entry.setup('--join', '10.91.21.1'));
-    t.notMatch(await person.sees(/\? License\n[\s\S]*arrow keys/), /issue a new/);
-    await person.choose(/\? License\n/, /^paste/);
-    await person.answer(/\? Paste the license/, 'this is no license\r');
-    const license = readFileSync(join(exit.configDir, 'license.json'), 'utf8');
-    await person.answer(
-      /! This is not a license: it is not JSON\.\n\? Paste/,
-      license.replaceAll('\n', '\r'),
-    );
-    const [, key] = readFileSync(join(exit.configDir, 'trust-roots', 'root.pub'), 'utf8').split('\n');
-    await person.answer(/\? Public key of the license's issuer, or the key file \(root\.pub\)$/, key);
-    await person.choose(SUMMARY, /^Go ahead/);
-    await person.choose(/\? Network behind exit\n/, /^none/);
-    t.equal(await person.leaves(), 0, person.screen());
-  },
-);
+  const person = operate(entry.setup('--first'));
+  await person.choose(SUMMARY, /^License/);
+  await person.choose(/\? License\n/, /^paste/);
+  await person.answer(/\? Paste the license/, 'this is no license\r');
+  const license = readFileSync(join(exit.configDir, 'license.json'), 'utf8');
+  await person.answer(/! This is not a license: it is not JSON\.\n\? Paste/, license.replaceAll('\n', '\r'));
+  const [, key] = readFileSync(join(exit.configDir, 'trust-roots', 'root.pub'), 'utf8').split('\n');
+  await person.answer(/\? Public key of the license's issuer, or the key file \(root\.pub\)$/, key);
+  await person.choose(SUMMARY, /^Go ahead/);
+  t.equal(await person.leaves(), 0, person.screen());
+});

@@ -5,7 +5,7 @@ import t from 'tap';
 import type { ClosedPort } from '../../../src/gossip/contract.ts';
 import { conditionsOf } from '../scenes/answers.ts';
 import { applied, replicated } from '../scenes/barrier.ts';
-import { createCluster, eventually, type Member } from '../scenes/cluster.ts';
+import { createCluster, eventually, invitationOf, type Member } from '../scenes/cluster.ts';
 
 const PUBLIC = { north: '10.91.20.254', south: '10.91.21.254' } as const;
 
@@ -120,7 +120,8 @@ t.test(
       });
       t.equal(service.status, 201, service.text);
       await applied([north]);
-      const answer = await add(west, `${PUBLIC.north}:8080`);
+      const body = await invitationOf(north, `${PUBLIC.north}:8080`);
+      const answer = await west.agent.request('POST', '/v1/peers', { token: west.token, body });
       t.equal(answer.status, 201, answer.text);
       const row = await seenBy(west, north);
       t.equal(row?.reason, null, 'west holds connections for north');

@@ -5,6 +5,7 @@ import { foldCommand } from '../../../cli/setup/by-hand.ts';
 import { fitToAsker } from '../../../cli/text/advice.ts';
 import { stepLines } from '../../../cli/text/steps.ts';
 import { asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import { ILL } from '../../../fixtures/conditions.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { ownRoleOf } from '../../../src/health/advice.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
@@ -18,9 +19,10 @@ const at = (peer: string) => ({ now: 0, ownRole: ownRoleOf(MEMBERS, peer) });
 
 t.test('a limited member names the host that may run a command', async (t) => {
   const remedyAt = (peer: string) =>
-    evaluate({ ...at(peer), admission: { closed: false, tooOld: [] } }).findings[0]?.remedy;
-  t.equal(remedyAt('peer_shop'), "Require invitations (on hq): 'arctic cluster close'.");
-  t.equal(remedyAt('peer_hq'), "Require invitations: 'arctic cluster close'.");
+    evaluate({ ...at(peer), ...ILL['log-share-low'] }).findings.find(({ code }) => code === 'log-share-low')
+      ?.remedy;
+  t.match(remedyAt('peer_shop'), "Renew its quota (on hq): 'arctic peers update");
+  t.match(remedyAt('peer_hq'), "Renew its quota: 'arctic peers update");
 });
 
 t.test('a container gets its own commands in place of those for systemd', async (t) => {

@@ -6,7 +6,6 @@ import { ArcticError } from '../../../events/errors.ts';
 import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createHeldExecutor } from '../../../src/commands/held-executor.ts';
-import { decideAdmission } from '../../../src/commands/invitations.ts';
 import { decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { routeCutsIn } from '../../../src/commands/repeated-routes.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
@@ -56,10 +55,6 @@ t.test('beside another full member, a command writes exactly the settings that i
     ],
   );
   t.equal(written(updatePeer(paris, { role: 'limited' }))[0][0], 'peer.limited');
-  t.strictSame(
-    written((now, at) => decideAdmission(now, true, at)),
-    [['admission.closed', {}]],
-  );
   t.strictSame(written(updatePeer(paris, { name: 'paris-1', reach: ['10.7.0.0/24'] })).length, 2);
   t.match(views.peers.get(paris), { name: 'paris-1', reach: ['10.7.0.0/24'] }, 'a real change wins');
 });

@@ -101,7 +101,7 @@ for (const way of ['invitation', 'peers add'] as const) {
     const { world, host, hq, ways } = cluster();
     const [one, other] = [host(), host()];
     world.join(one, other);
-    t.match(ways[way](one, LIMITED), { message: /one host|join alone/ });
+    t.match(ways[way](one, LIMITED), { message: /is or was in the cluster|is in use/ });
     t.equal(hq.views.peers.size, 2);
     t.equal(one.views.peers.get(hq.peerId), undefined);
   });

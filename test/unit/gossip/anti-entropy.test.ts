@@ -71,7 +71,7 @@ t.test('two clusters merge: union of both, under the older id, known to everybod
   world.join(c, d);
   b.write('in-the-first');
   d.write('in-the-second');
-  world.join(d, b);
+  world.joinInvited(d, b, { merge: true });
   t.ok(world.until(() => world.converged(), 10_000));
   t.ok(nodes.every((node) => node.views.cluster().cluster_id === a.views.cluster().cluster_id));
   world.time.advance(10_000);

@@ -72,10 +72,14 @@ for (const file of conversationFiles()) {
         );
         counter = 0;
         if (join)
-          admit(one.deps, candidateOf(agreement, two.address, 'host-2', true), {
-            actor: { kind: 'system', id: null, address: null },
-            correlationId: 'cor_01JD0000000000000000000003',
-          });
+          admit(
+            one.deps,
+            candidateOf(agreement, two.address, 'host-2', { invited: true, isGuest: false, merges: false }),
+            {
+              actor: { kind: 'system', id: null, address: null },
+              correlationId: 'cor_01JD0000000000000000000003',
+            },
+          );
         continue;
       }
       rest.shift();

@@ -144,8 +144,15 @@ t.test('node limit exceeded counts the union of both clusters', async (t) => {
   if (!a || !b || !c || !d) throw new Error('four hosts are needed');
   world.join(a, b);
   world.join(c, d);
+  const secret = world.invite(c);
+  world.time.advance(5_000);
   const before = nodes.map(configOf);
-  refusal(t, world.tryJoin(a, c.address), 'NODE_LIMIT_EXCEEDED', 'handshake failed: node limit exceeded');
+  refusal(
+    t,
+    world.tryJoin(a, c.address, secret, { merge: true }),
+    'NODE_LIMIT_EXCEEDED',
+    'handshake failed: node limit exceeded',
+  );
   t.same(nodes.map(configOf), before, 'nothing was admitted anywhere');
 });
 
@@ -214,7 +221,7 @@ t.test('nobody is admitted with a clock that is ahead of the others', async (t) 
   t.same([a, b, c].map(configOf), before, 'nothing was admitted anywhere');
   b.skew = 0;
   world.time.advance(5_000);
-  world.join(c, b);
+  world.join(b, c);
   t.ok(
     world.until(() => world.converged(), 60_000),
     'and with a right one it goes on',

@@ -60,7 +60,7 @@ t.test('an honest host joins during a flood of hellos', async (t) => {
     };
     flood();
     world.time.advance(200);
-    t.equal(world.join(honest, a), a.peerId, `${addresses} addresses`);
+    t.equal(world.joinInvited(honest, a), a.peerId, `${addresses} addresses`);
     over = true;
     t.ok(sent > 800);
     t.ok((answers.get(200) ?? 0) > 0, 'the flood itself is well-formed');

@@ -1,5 +1,7 @@
 import t from 'tap';
+import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createIds } from '../../../events/ids.ts';
+import { samplesFor } from '../../../fixtures/histories/samples.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { Views } from '../../../projections/views.ts';
 import type { Decision, DecisionContext } from '../../../src/commands/decision.ts';
@@ -7,15 +9,17 @@ import {
   decideAdmission,
   decideCreateInvitation,
   decideRevokeInvitation,
-  isClosed,
 } from '../../../src/commands/invitations.ts';
 import { decideLeave, decideRemovePeer } from '../../../src/commands/peers.ts';
+import { UNCLAIMED_MS } from '../../../src/commands/unclaimed.ts';
 import { inventoryDigest } from '../../../src/gossip/inventory.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { LAST_WAIT, PULL_EVENTS, REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
+
+const isClosed = (views: Views): boolean => views.admission().closures.length > 0;
 
 function closedCluster() {
   const world = new World(1);
@@ -36,23 +40,21 @@ function closedCluster() {
     world.time.advance(1_000);
     return result;
   };
-  const host = (version = 'v1.6.0'): Node => {
+  const host = (version = 'v2.0.0'): Node => {
     const node = world.add({ version });
     node.bootstrap();
     node.start();
     return node;
   };
-  const setClosed = (node: Node, closed: boolean) =>
-    run(node, (views, at) => decideAdmission(views, closed, at));
   const [a, b] = [host(), host()];
   world.join(b, a);
-  setClosed(a, true);
+  run(a, (views, at) => decideAdmission(views, true, at));
   const invite = () => {
     const secret = createInvitationSecret(a.signer.publicKey, random);
     const command = { secretHash: hashSecret(secret), lifetimeMs: 60_000 };
     return { secret, id: run(a, (views, at) => decideCreateInvitation(views, command, at)) };
   };
-  return { world, a, b, host, run, invite, setClosed };
+  return { world, a, b, host, run, invite };
 }
 
 t.test('each member refuses a host that has only the license, and records the attempt', async (t) => {
@@ -110,39 +112,37 @@ t.test('an invitation does not admit a stranger that joined the new host first',
   const [invited, stranger] = [host(), host()];
   world.join(stranger, invited);
   t.match(world.tryJoin(invited, a.address, invite().secret), {
-    message: new RegExp(`${stranger.peerId} is or was in its cluster.*bootstrap it again$`),
+    message: new RegExp(`${stranger.peerId} is or was in the cluster of the new host.*--merge`),
   });
   t.equal(a.views.peers.size, 2);
 });
 
-for (const version of ['v1.5.0', 'v1.6.0'])
-  for (const past of ['left', 'was removed', 'is a removed member'] as const)
-    t.test(`an invitation does not admit a host of ${version} with a stranger that ${past}`, async (t) => {
-      const { world, a, host, run, invite } = closedCluster();
-      const [invited, stranger, clean] = [host(version), host(), host(version)];
-      if (past === 'is a removed member') {
-        const bootstrapped = stranger.log.head;
-        world.join(a, stranger);
-        run(a, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
-        stranger.restore(bootstrapped);
-        stranger.marked = undefined;
-        stranger.start();
-      }
-      world.join(stranger, invited);
-      if (past === 'left') run(stranger, decideLeave);
-      if (past === 'was removed')
-        run(invited, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
-      const { secret } = invite();
-      const before = a.config().length;
-      world.tryJoin(invited, a.address, secret);
-      t.match(a.local('handshake.failed').find(({ entity }) => entity === invited.peerId)?.data, {
-        reason: stranger.peerId,
-      });
-      t.equal(a.config().length, before, 'the cluster took no event');
-      t.notOk(invited.log.versionVector()[a.peerId], 'and gave none');
-      world.tryJoin(clean, a.address, secret);
-      t.equal(clean.digest(), a.digest(), 'the invitation still admits a clean host');
+for (const past of ['left', 'was removed', 'is a removed member'] as const)
+  t.test(`an invitation does not admit a host with a stranger that ${past}`, async (t) => {
+    const { world, a, host, run, invite } = closedCluster();
+    const [invited, stranger, clean] = [host(), host(), host()];
+    if (past === 'is a removed member') {
+      const bootstrapped = stranger.log.head;
+      world.join(a, stranger);
+      run(a, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
+      stranger.restore(bootstrapped);
+      stranger.marked = undefined;
+      stranger.start();
+    }
+    world.join(stranger, invited);
+    if (past === 'left') run(stranger, decideLeave);
+    if (past === 'was removed') run(invited, (views, at) => decideRemovePeer(views, stranger.peerId, 99, at));
+    const { secret } = invite();
+    const before = a.config().length;
+    world.tryJoin(invited, a.address, secret);
+    t.match(a.local('handshake.failed').find(({ entity }) => entity === invited.peerId)?.data, {
+      reason: stranger.peerId,
     });
+    t.equal(a.config().length, before, 'the cluster took no event');
+    t.notOk(invited.log.versionVector()[a.peerId], 'and gave none');
+    world.tryJoin(clean, a.address, secret);
+    t.equal(clean.digest(), a.digest(), 'the invitation still admits a clean host');
+  });
 
 for (const way of ['a token', 'a token whose answer is lost', 'an operator'] as const)
   t.test(`a host admitted by ${way} admits nobody before it has the history`, async (t) => {
@@ -244,19 +244,16 @@ for (const end of ['a refusal', 'an operator'] as const)
     t.equal(invited.running.holdReason(), undefined);
   });
 
-t.test('neither a refused token nor one of an open cluster keeps a host from admitting', async (t) => {
-  const { world, a, b, host, invite, setClosed } = closedCluster();
-  const [refused, invited] = [host(), host()];
+t.test('a refused token leaves a host unclaimed', async (t) => {
+  const { world, a, b, host } = closedCluster();
+  const refused = host();
   world.tryJoin(refused, a.address, createInvitationSecret(a.signer.publicKey, world.random));
   t.equal(world.join(b, refused), refused.peerId);
-  setClosed(a, false);
-  world.tryJoin(invited, a.address, invite().secret);
-  t.equal(world.join(host(), invited), invited.peerId);
 });
 
 t.test('a preview admits nobody, and its approval covers only the listed cluster', async (t) => {
   const { world, a, host } = closedCluster();
-  const [added, stranger, older] = [host(), host(), host('v1.5.0')];
+  const [added, stranger] = [host(), host()];
   const digestOf = (from: Node, to: Node): string | undefined => {
     let digest: string | undefined;
     world.tryJoin(from, to.address, undefined, {
@@ -267,33 +264,98 @@ t.test('a preview admits nobody, and its approval covers only the listed cluster
     return digest;
   };
   t.equal(digestOf(stranger, a), undefined, 'a closed cluster lists nothing for the license alone');
-  t.equal(digestOf(a, older), undefined);
   const approved = digestOf(a, added);
   t.same(
-    [a, added, older].map(({ views }) => views.peers.size),
-    [2, 1, 1],
+    [a, added].map(({ views }) => views.peers.size),
+    [2, 1],
   );
-  world.join(stranger, added);
+  added.write('changed');
   t.match(world.tryJoin(a, added.address, undefined, { approved }), { code: 'CONFLICT' });
   t.same(
     [a, added].map(({ views }) => views.peers.size),
-    [2, 2],
+    [2, 1],
   );
   t.equal(world.tryJoin(a, added.address, undefined, { approved: digestOf(a, added) }), added.peerId);
 });
 
-t.test('neither the history nor the version of a new host opens the cluster', async (t) => {
-  const { world, a, host, setClosed } = closedCluster();
-  const reopened = host();
-  setClosed(reopened, true);
-  setClosed(reopened, false);
-  world.join(a, reopened);
-  t.ok(isClosed(a.views) && isClosed(reopened.views));
+const credential = (client_id: string, shared = false): AnyNewEvent => ({
+  type: 'credential.created',
+  entity: client_id,
+  data: { client_id, secret_hash: hashSecret(client_id), scopes: ['admin'], license_id: 'lic_sim', shared },
+});
+const [ROOT, CONTRACTOR] = [`cli_${'1'.repeat(26)}`, `cli_${'2'.repeat(26)}`];
+const service = (node: Node): AnyNewEvent => {
+  const sample = samplesFor({ 1: '', 2: '' }).find(({ type }) => type === 'service.created');
+  return { type: sample.type, entity: sample.entity, data: { ...sample.data, source_peer_id: node.peerId } };
+};
 
-  const old = host('v1.4.0');
-  t.match(world.tryJoin(a, old.address), { message: /host-3 runs v1.4.0/ });
-  t.equal(old.views.peers.size, 1, 'the refusal changes nothing there');
-  setClosed(a, false);
-  world.join(old, a);
-  t.throws(() => setClosed(a, true), /peer host-3 runs v1.4.0/);
+t.test('the license suffices to add a host only while that host is unclaimed', async (t) => {
+  const { world, a, host, run } = closedCluster();
+  const [closed, inUse, inviting, late, timely] = [host(), host(), host(), host(), host()];
+  world.invite(inviting);
+  run(closed, (views, at) => decideAdmission(views, true, at));
+  inUse.append(service(inUse));
+  late.skew = UNCLAIMED_MS;
+  for (const { address, views } of [closed, inUse, inviting, late]) {
+    t.match(world.tryJoin(a, address), { message: /in use, or was bootstrapped more than 24 hours ago/ });
+    t.equal(views.peers.size, 1);
+  }
+  t.equal(world.join(a, timely), timely.peerId);
+  t.throws(() => run(a, (views, at) => decideAdmission(views, false, at)), /no longer be opened/);
+});
+
+for (const way of ['an address', 'a token'] as const)
+  for (const merge of [false, true])
+    t.test(`a join by ${way} keeps other credentials than root's only in a merge: ${merge}`, async (t) => {
+      const { world, a, b, host, invite } = closedCluster();
+      const guest = host();
+      guest.append(credential(ROOT, true), credential(CONTRACTOR));
+      // The revocation must not wait for the guest.
+      world.tap = ({ body }) => {
+        if (!merge && a.views.credentials.get(CONTRACTOR)?.revoked === false)
+          t.fail('it was valid for a while');
+        return body;
+      };
+      if (way === 'a token') world.tryJoin(guest, a.address, invite().secret, { merge });
+      else world.tryJoin(a, guest.address, undefined, { merge });
+      t.ok(world.until(() => world.converged(), 60_000));
+      t.same(
+        [ROOT, CONTRACTOR].map((id) => b.views.credentials.get(id)?.revoked),
+        [false, !merge],
+      );
+    });
+
+t.test('a bootstrap from the network gives no credential in the cluster', async (t) => {
+  const { world, a } = closedCluster();
+  const guest = world.add({ version: 'v2.0.0' });
+  const append = guest.log.append.bind(guest.log);
+  guest.append = (...events) =>
+    append(events, { ...SYSTEM_CONTEXT, actor: { kind: 'system', id: null, address: '192.0.2.7' } });
+  guest.bootstrap();
+  guest.append(credential(ROOT, true));
+  guest.start();
+  world.join(a, guest);
+  t.equal(a.views.credentials.get(ROOT)?.revoked, true);
+});
+
+t.test('services and peers join only in a merge', async (t) => {
+  const { world, a, host, invite } = closedCluster();
+  const [guest, other] = [host(), host()];
+  const { secret } = invite();
+  world.join(guest, other);
+  const lone = host();
+  lone.append(service(lone));
+  t.match(world.tryJoin(lone, a.address, secret), { message: /has services of its own.*--merge/ });
+  t.match(world.tryJoin(guest, a.address, secret), { message: /is or was in the cluster.*--merge/ });
+  t.equal(world.tryJoin(guest, a.address, secret, { merge: true }), a.peerId);
+  t.ok(world.until(() => a.views.peers.size === 4, 60_000));
+});
+
+t.test('a member of 1.11 gets the event that closes the cluster', async (t) => {
+  const { world, host } = closedCluster();
+  const [first, second, old] = [host(), host(), host('v1.11.0')];
+  world.join(first, second);
+  t.notOk(isClosed(first.views));
+  world.join(first, old);
+  t.ok(isClosed(old.views));
 });

@@ -111,7 +111,7 @@ for (const drawnId of [false, true]) {
     newcomer.append(registration(victim), admission(victim));
     newcomer.skew = 0;
     newcomer.start();
-    world.join(newcomer, a);
+    world.joinInvited(newcomer, a, { merge: true });
     world.time.advance(10_000);
     t.equal(a.views.peers.get(victim.peerId)?.name, `host-${victim.index}`);
     isItself(t, world, victim, a);
@@ -151,7 +151,7 @@ for (const drawnId of [false, true]) {
     late.start();
     a.slowness = 300;
     victim.slowness = 300;
-    world.join(late, a);
+    world.joinInvited(late, a);
     a.slowness = 0;
     victim.slowness = 0;
     world.time.advance(30_000);

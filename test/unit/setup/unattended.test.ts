@@ -65,7 +65,6 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
     ['uplinks', ['wan1'], { uplinks: 'wan0', 'standby-uplinks': 'wan1' }],
     ['uplinks', [''], { uplinks: '' }],
     ['tls', ['none'], { tls: false }],
-    ['closed', [false], { closed: false }],
     ['reach', ['full'], { 'next-role': 'full' }],
     ['reach', ['limited', '10.7.0.0/16'], { 'next-reach': '10.7.0.0/16' }],
     ['nextClients', ['10.1.0.0/24'], { 'next-client-networks': '10.1.0.0/24' }],
@@ -87,7 +86,7 @@ t.test('flags that contradict each other are refused', async (t) => {
   for (const [flags, fault] of [
     [{ tls: false, 'tls-self-signed': true }, /--no-tls and --tls-self-signed contradict/],
     [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /this flag applies only to a limited member/],
-    [{ 'next-role': 'limited', closed: false }, /needs --closed/],
+    [{ closed: false }, /--no-closed: this flag was removed/],
     [{ 'next-reach': '10.0.0.1/8' }, /--next-reach: .* host bits/],
     [{ 'max-nodes': '0' }, /--max-nodes: it must be 1 or more/],
   ] as const)
