@@ -74,12 +74,7 @@ export const ERRORS = {
   LICENSE_READ_ONLY: {
     status: 422,
     exit: EXIT.configuration,
-    meaning: "The license's grace period has ended, so changes are refused.",
-  },
-  LICENSE_SUSPENDED: {
-    status: 422,
-    exit: EXIT.configuration,
-    meaning: 'The license is suspended; services are stopped.',
+    meaning: "The license's grace period has ended, so new members and new services are refused.",
   },
   NODE_LIMIT_EXCEEDED: {
     status: 422,

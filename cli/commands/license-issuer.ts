@@ -60,9 +60,8 @@ export function parseExpiry(text: string, now: number): number {
   return Math.floor(named.last / 1_000) * 1_000;
 }
 
-const DEFAULT_EXPIRY = '365d';
-const DEFAULT_NODES = 10;
-const DEFAULT_SERVICES = 100;
+/** Twenty years, and room for any fleet with a service each way. A new license needs the root key, which is kept offline. */
+export const DEFAULT_TERMS = { expires: '7305d', 'max-nodes': 1_000, 'max-services': 2_000 } as const;
 
 function readRoot(path: string, warn: (text: string) => void) {
   let text: string;
@@ -85,10 +84,10 @@ export const issue: Run = async (context, input) => {
     root,
     {
       customerId: customer.startsWith('cust_') ? customer : `cust_${customer}`,
-      maxNodes: input.number('max-nodes') ?? DEFAULT_NODES,
-      maxServices: input.number('max-services') ?? DEFAULT_SERVICES,
+      maxNodes: input.number('max-nodes') ?? DEFAULT_TERMS['max-nodes'],
+      maxServices: input.number('max-services') ?? DEFAULT_TERMS['max-services'],
       features: input.list('features') ?? [],
-      expiresAt: parseExpiry(input.text('expires') ?? DEFAULT_EXPIRY, now),
+      expiresAt: parseExpiry(input.text('expires') ?? DEFAULT_TERMS.expires, now),
     },
     { clock: context.clock, ids: createIds({ clock: context.clock, random }) },
   );

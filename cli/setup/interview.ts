@@ -255,7 +255,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     }
     case 'expires': {
       const help =
-        'A date such as 2040-12-31, or a time from now such as 3650d. Services stop 44 days after the license expires.';
+        'A date such as 2040-12-31, or a time from now such as 3650d. An expired license refuses new hosts and services.';
       const check = (text: string) => expiryFault(world, text);
       const expires = await asker.text({
         flag: 'license-expires',

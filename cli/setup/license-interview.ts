@@ -3,7 +3,7 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
-import { parseExpiry } from '../commands/license-issuer.ts';
+import { DEFAULT_TERMS, parseExpiry } from '../commands/license-issuer.ts';
 import { toFailure, usageFailure } from '../failure.ts';
 import { type Issued, type Joining, keptLicense, type LicenseAnswer } from './answers.ts';
 import type { Asker } from './ask.ts';
@@ -18,16 +18,8 @@ import {
 } from './checks.ts';
 import { checkedFlag, missing, pathOf, refuseFlag, type World } from './world.ts';
 
-/** Twenty years. Services stop soon after a license ends, and nobody bills for this one. */
-const LIFETIME = '7305d';
-
-/** A larger license needs the root key, which is kept offline. So these leave room for any fleet, with a service each way. */
-const LIMITS = { 'max-nodes': 1_000, 'max-services': 2_000 };
-/** The released limits of `--yes`. */
-const SCRIPT_LIMITS = { 'max-nodes': 10, 'max-services': 100 };
-
-function limitOf({ input, chooser }: World, flag: keyof typeof LIMITS): number {
-  const limit = input.number(flag) ?? (chooser ? LIMITS : SCRIPT_LIMITS)[flag];
+function limitOf({ input }: World, flag: 'max-nodes' | 'max-services'): number {
+  const limit = input.number(flag) ?? DEFAULT_TERMS[flag];
   return limit >= 1 ? limit : refuseFlag(flag, 'it must be 1 or more.');
 }
 
@@ -47,7 +39,7 @@ export const issuedHere = (world: World, customer = 'self'): Issued => ({
   kind: 'issue',
   customer: customerId(customer),
   directory: pathOf(world.input.text('license-root')) ?? world.rootDirectory,
-  expires: checkedFlag(world, 'license-expires', (text) => expiryFault(world, text)) ?? LIFETIME,
+  expires: checkedFlag(world, 'license-expires', (text) => expiryFault(world, text)) ?? DEFAULT_TERMS.expires,
   maxNodes: limitOf(world, 'max-nodes'),
   maxServices: limitOf(world, 'max-services'),
 });

@@ -83,12 +83,17 @@ export const LICENSE: Group = {
           required: true,
           summary: "Customer ID, such as 'acme'. The prefix 'cust_' is added if you omit it.",
         },
-        { name: 'max-nodes', type: 'integer', value: 'N', summary: 'Maximum number of peers (default 10).' },
+        {
+          name: 'max-nodes',
+          type: 'integer',
+          value: 'N',
+          summary: 'Maximum number of peers (default 1000).',
+        },
         {
           name: 'max-services',
           type: 'integer',
           value: 'N',
-          summary: 'Maximum number of services (default 100).',
+          summary: 'Maximum number of services (default 2000).',
         },
         { name: 'features', type: 'list', value: 'A,B', summary: 'Features that the license lists.' },
         {
@@ -96,7 +101,7 @@ export const LICENSE: Group = {
           type: 'text',
           value: 'WHEN',
           summary:
-            'When the license expires: a date such as 2027-12-31, or a duration such as 90d (default 365d).',
+            'When the license expires: a date such as 2027-12-31, or a duration such as 90d (default 20 years).',
         },
       ],
       examples: [

@@ -140,13 +140,12 @@ function api(): string {
     ),
     '## Routes and scopes',
     table(
-      ['Route', 'Purpose', 'Scope', 'Before bootstrap', 'While suspended', 'On an internal peer'],
+      ['Route', 'Purpose', 'Scope', 'Before bootstrap', 'On an internal peer'],
       Object.entries<Operation>(OPERATIONS).map(([route, access]) => [
         code(route),
         `${access.summary}${access.dryRun ? '; has a [dry run](#dry-runs)' : ''}`,
         scopeText(access),
         access.bare === true ? 'allowed' : '412',
-        access.suspended === true ? 'allowed' : '422',
         access.internal === true ? 'allowed' : '403',
       ]),
     ),

@@ -291,7 +291,7 @@ export interface DesiredFirewall {
   readonly signed_sources?: readonly Cidr[];
   /** Absent unless a rule denies something. */
   readonly access?: DesiredAccess;
-  /** Nothing is captured; only the guard stands. Set by src/desired-state while the license is suspended. */
+  /** Nothing is captured; only the guard stands. Set by src/desired-state while this host is a clone. */
   readonly guard_only?: true;
 }
 

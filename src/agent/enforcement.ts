@@ -103,8 +103,6 @@ export function wireEnforcement(
     inner: inner.networks,
     guarded: { networks: protection.state, defaults: inner.defaults },
     isClone,
-    clock,
-    log,
     projections,
     detours,
   });
@@ -161,12 +159,7 @@ export function wireEnforcement(
     logger,
   });
   const unfollow = log.subscribe((events) => {
-    const checked = outlineOf(events).map(log.check).filter(isChecked);
-    flowReset.follow(checked);
-    if (checked.some((event) => event.type === 'license.state_changed' && event.data.to === 'suspended'))
-      logger.warn(
-        'the license is suspended: traffic is bypassed (NOT encrypted), unless on_failure is reject',
-      );
+    flowReset.follow(outlineOf(events).map(log.check).filter(isChecked));
   });
   undo.add('flow reset', () => {
     unfollow();

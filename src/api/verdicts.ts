@@ -6,7 +6,6 @@ import { exitsOf } from '../../projections/desired/relevant.ts';
 import { membershipFacts, planeFacts, reconcilerFacts } from '../../projections/verdict/facts.ts';
 import { verdictOn } from '../../projections/verdict/verdict.ts';
 import type { ServiceView } from '../../projections/views.ts';
-import { licenseStateAt } from '../commands/license-state.ts';
 import { absenceOf, isMember } from '../commands/peers.ts';
 import type { Path, ServicePaths } from '../desired-state/contract.ts';
 import type { ApiContext } from './context.ts';
@@ -14,7 +13,7 @@ import { deviationsByService } from './traffic/deviations.ts';
 
 export type VerdictContext = Pick<
   ApiContext,
-  'views' | 'clock' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes' | 'takenNetworks'
+  'views' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes' | 'takenNetworks'
 > & {
   readonly identity: Pick<ApiContext['identity'], 'peerId'>;
   readonly reconcilers: Pick<ApiContext['reconcilers'], 'status' | 'serviceStatus'>;
@@ -41,10 +40,7 @@ function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean
 
 /** Reads the facts of the whole host once, so use the result within one tick. */
 export function servicesNow(context: VerdictContext): (service: ServiceView) => ServiceNow {
-  const { views, clock, identity, reconcilers } = context;
-  const license = views.license();
-  const isSuspended =
-    license !== undefined && licenseStateAt(license.expires_at, clock.now()) === 'suspended';
+  const { views, identity, reconcilers } = context;
   const isClone = context.isClone();
   const isBare = !hasRules(context);
   const deviations = deviationsByService(context);
@@ -59,7 +55,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       .find((peer) => !isMember(peer));
     const stop =
       (absent && `${absent.name} ${absenceOf(views, absent)}`) ??
-      (isClone ? 'this host is a clone' : isSuspended ? 'the license is suspended' : undefined);
+      (isClone ? 'this host is a clone' : undefined);
     const applied = reconcilers.serviceStatus(id);
     const first: Path = { exit, skipped: [], fault: null };
     const paths =
@@ -75,7 +71,6 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isGuarded: guarded?.has(id) ?? on_failure === 'reject',
       isStarting,
       isClone: isEntry && isClone,
-      isSuspended,
       ...membershipFacts(views, service),
       ...reconcilerFacts(applied),
       planes: paths && { tcp: planeOf(paths.tcp), tunnel: planeOf(paths.tunnel) },

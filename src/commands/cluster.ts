@@ -3,7 +3,7 @@ import { ArcticError, clusterLocked } from '../../events/errors.ts';
 import { LONGEST_LEASE_MS } from '../../projections/folds/cluster.ts';
 import type { LockView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { notBootstrapped, requireChangeable, requireWritable } from './gate.ts';
+import { notBootstrapped, requireChangeable, requireLicense } from './gate.ts';
 
 /** Of a lease, milliseconds: long enough for one round of writes, short enough that a dead holder is no nuisance. */
 const LOCK_MIN_MS = 5_000;
@@ -45,7 +45,7 @@ export function decideAcquireLock(
   command: { readonly holder: string; readonly purpose: string; readonly ttlMs: number },
   context: DecisionContext,
 ): Decision<number> {
-  requireWritable(views, context);
+  requireLicense(views);
   const { cluster_id, last_fence } = views.cluster();
   if (cluster_id === undefined) throw notBootstrapped();
   const live = liveLock(views, context.now);
@@ -79,7 +79,7 @@ export function decideReleaseLock(
   views: Views,
   context: DecisionContext,
 ): Decision<{ readonly broken: boolean }> {
-  requireWritable(views, context);
+  requireLicense(views);
   const { cluster_id } = views.cluster();
   if (cluster_id === undefined) throw notBootstrapped();
   const live = liveLock(views, context.now);

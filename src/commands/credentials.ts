@@ -6,7 +6,7 @@ import { credentialName } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
-import { requireLicense, requireWritable } from './gate.ts';
+import { requireLicense } from './gate.ts';
 import { revokeInvitations } from './invitation-state.ts';
 import { covers, type Scope } from './scopes.ts';
 
@@ -27,7 +27,7 @@ export function decideCreateCredential(
   command: CreateCredentialCommand,
   context: DecisionContext,
 ): Decision<ClientId> {
-  const license = requireWritable(views, context);
+  const license = requireLicense(views);
   const scopes = command.scopes ?? command.callerScopes;
   const wider = scopes.filter((scope) => !covers(command.callerScopes, scope));
   if (wider.length > 0) {
@@ -99,7 +99,7 @@ export function decideRenameCredential(
   command: { readonly clientId: ClientId; readonly name: string; readonly callerScopes: readonly Scope[] },
   context: DecisionContext,
 ): Decision<null> {
-  requireWritable(views, context);
+  requireLicense(views);
   const { clientId, name, callerScopes } = command;
   const scopes = requireCredential(views, clientId).scopes as readonly Scope[];
   const wider = scopes.filter((scope) => !covers(callerScopes, scope));
@@ -130,7 +130,7 @@ export function decideRevokeCredential(
   callerClientId: string | null,
   context: DecisionContext,
 ): Decision<null> {
-  requireWritable(views, context);
+  requireLicense(views);
   const credential = requireCredential(views, clientId);
   if (credential.revoked) throw new ArcticError('NOT_FOUND', `credential ${clientId} was already revoked.`);
   if (clientId === callerClientId) {
@@ -156,7 +156,7 @@ export function decideRotateCredential(
   },
   context: DecisionContext,
 ): Decision<{ readonly clientId: ClientId; readonly previousValidUntil: number }> {
-  requireWritable(views, context);
+  requireLicense(views);
   const { client_id, scopes } = requireSharedCredential(views, command.callerClientId);
   // Who is given the secret is given its scopes: the rule of creation holds here too.
   const wider = (scopes as readonly Scope[]).filter((scope) => !covers(command.callerScopes, scope));

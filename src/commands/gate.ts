@@ -18,33 +18,16 @@ export const notBootstrapped = () =>
     'this agent has not been bootstrapped; run: arctic bootstrap --license-file FILE',
   );
 
-/**
- * What every change of the configuration asks first: is there a cluster, and does the license still allow writes.
- * Recovery gets through a license that has run out, so that a cluster can be set right.
- */
-export function requireWritable(views: Views, context: DecisionContext): LicenseDocumentView {
-  const license = requireLicense(views);
-  if (context.actor.kind === 'recovery') return license;
-  switch (licenseStateAt(license.expires_at, context.now)) {
-    case 'read_only':
-      throw new ArcticError(
-        'LICENSE_READ_ONLY',
-        `license ${license.license_id} expired on ${license.expires_at} and its grace period is over, so changes are refused; ` +
-          'install a new one with: arctic license install FILE',
-      );
-    case 'suspended':
-      throw suspended(license);
-    default:
-      return license;
-  }
-}
-
-export const suspended = (license: LicenseDocumentView) =>
-  new ArcticError(
-    'LICENSE_SUSPENDED',
-    `license ${license.license_id} expired on ${license.expires_at} and is suspended, so services are stopped; ` +
+/** An expired license refuses new members and new services, and nothing else. Recovery is exempt, so that a cluster can be repaired. */
+export function requireUnexpired(views: Views, { actor, now }: DecisionContext): void {
+  const { license_id, expires_at } = requireLicense(views);
+  if (actor.kind === 'recovery' || licenseStateAt(expires_at, now) !== 'read_only') return;
+  throw new ArcticError(
+    'LICENSE_READ_ONLY',
+    `license ${license_id} expired on ${expires_at} and its grace period is over, so new members and new services are refused; ` +
       'install a new one with: arctic license install FILE',
   );
+}
 
 /**
  * Holds back a change while someone else has the cluster lock, and a late one of a holder whose lease has run out (the
@@ -107,7 +90,7 @@ export function refuseLockedOut(
 
 /** All gates, for changes of peers, services and routes. */
 export function requireChangeable(views: Views, context: DecisionContext): LicenseDocumentView {
-  const license = requireWritable(views, context);
+  const license = requireLicense(views);
   requireBelonging(views, context);
   requireUnlocked(views, context);
   return license;

@@ -7,13 +7,13 @@ import type { Consent } from '../../events/roles/consent.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 import { requireTerms, type TermsCommand } from './admission-terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireBelonging, requireChangeable, requireWritable } from './gate.ts';
+import { requireBelonging, requireChangeable, requireLicense, requireUnexpired } from './gate.ts';
 import { invitationState } from './invitation-state.ts';
 import { siteOfInvitation } from './sites/grant.ts';
 
 /** The cluster lock must not delay a change that only takes access away. */
 function requireRevocable(views: Views, context: DecisionContext): void {
-  requireWritable(views, context);
+  requireLicense(views);
   requireBelonging(views, context);
 }
 
@@ -42,6 +42,7 @@ export function decideCreateInvitation(
   context: DecisionContext,
 ): Decision<string> {
   requireChangeable(views, context);
+  requireUnexpired(views, context);
   const entity = `inv_${context.ids.ulid()}`;
   const data = {
     secret_hash: command.secretHash,

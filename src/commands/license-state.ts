@@ -8,8 +8,6 @@ const DAY_MS = 86_400_000;
 const WARNING_DAYS = 30;
 /** Days after expiry in which everything still works. */
 const GRACE_DAYS = 14;
-/** Days after the grace in which writes are refused and the data plane runs. */
-const READ_ONLY_DAYS = 30;
 
 interface Boundary {
   readonly state: LicenseState;
@@ -24,14 +22,13 @@ const boundaries = (expiresAt: string): readonly Boundary[] => {
     { state: 'warning', from: expiry - WARNING_DAYS * DAY_MS },
     { state: 'grace', from: expiry },
     { state: 'read_only', from: expiry + GRACE_DAYS * DAY_MS },
-    { state: 'suspended', from: expiry + (GRACE_DAYS + READ_ONLY_DAYS) * DAY_MS },
   ];
 };
 
-/** The state of a license at a time (milliseconds since the epoch), by its `expires_at` alone. */
+/** The state of a license at a time (milliseconds since the epoch), by its `expires_at` alone. Only agents before 2.0 know `suspended`. */
 export const licenseStateAt = (expiresAt: string, now: number): LicenseState =>
   boundaries(expiresAt).findLast((one) => one.from <= now)?.state ?? 'valid';
 
-/** When the state next changes, milliseconds since the epoch; undefined once it is suspended. */
+/** When the state next changes, milliseconds since the epoch; undefined once the grace period is over. */
 export const nextLicenseChange = (expiresAt: string, now: number): number | undefined =>
   boundaries(expiresAt).find((one) => one.from > now)?.from;

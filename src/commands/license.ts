@@ -11,7 +11,7 @@ const MOST_NAMED = 10;
 
 /**
  * Puts a verified license in the place of the one in force. Allowed in every state of the old one: it is the way out of
- * `suspended`. The license in force is the latest issued, so an older one is refused rather than stored without effect. For the
+ * `read_only`. The license in force is the latest issued, so an older one is refused rather than stored without effect. For the
  * same reason there is no way back from one with too few nodes: it is refused too, unless `setAside` says that this is meant.
  */
 export function decideReplaceLicense(

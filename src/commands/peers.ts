@@ -20,7 +20,7 @@ import { clientNetworkEvents } from './client-networks.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
-import { requireChangeable, requireFull, requireWritable } from './gate.ts';
+import { requireChangeable, requireFull, requireLicense, requireUnexpired } from './gate.ts';
 import { refuseLeavingLocked } from './locks.ts';
 import { namedLimit, type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
 import { sameValue } from './same-value.ts';
@@ -77,6 +77,7 @@ export function decideInvitePeer(
 ): Decision<null> {
   const license = requireChangeable(views, context);
   requireFull(views, context, 'may not admit peers', `arctic peers add ${command.address}`);
+  requireUnexpired(views, context);
   requireAddress(command.address);
   const known = memberAt(views, command.address, command.silent);
   if (known !== undefined) throw addressTaken(known, context.localPeer);
@@ -110,7 +111,8 @@ export function decideAdmitPeer(
   candidate: PeerCandidate,
   context: DecisionContext,
 ): Decision<PeerId> {
-  const license = requireWritable(views, context);
+  const license = requireLicense(views);
+  requireUnexpired(views, context);
   const known = views.peers.get(candidate.peer_id);
   if (candidate.peer_id === context.localPeer || isMember(known)) throw alreadyMember();
   if (known !== undefined && known.public_key !== candidate.public_key) {

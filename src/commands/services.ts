@@ -21,7 +21,7 @@ import { withKeptSource } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
-import { requireChangeable } from './gate.ts';
+import { requireChangeable, requireUnexpired } from './gate.ts';
 import { requireNarrowingAtNewEnds } from './narrowed-routes.ts';
 import { isMember } from './peers.ts';
 import { sameValue } from './same-value.ts';
@@ -36,12 +36,15 @@ const ID_TRIES = 64;
 
 export const interfaceNameOf = (id: ServiceId): string => id.slice(0, INTERFACE_NAME_LENGTH);
 
+/** `isSuccessor`: it takes the place of a site's service, for example because the hub has moved. */
 export function decideCreateService(
   views: Views,
   command: ServiceChange & Pick<Settings, 'target_peer_id'>,
   context: DecisionContext,
+  isSuccessor = false,
 ): Decision<ServiceId> {
   const license = requireChangeable(views, context);
+  if (!isSuccessor) requireUnexpired(views, context);
   if (views.services.size >= license.max_services) {
     throw new ArcticError(
       'SERVICE_LIMIT_EXCEEDED',

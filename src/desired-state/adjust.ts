@@ -15,8 +15,8 @@ import type { KnownNetwork } from './inner-networks.ts';
 import { markOlder, markSpilling, withTunnels } from './tunneled-tcp.ts';
 
 export interface Circumstances {
-  /** A suspended license stops every service and keeps its configuration. */
-  readonly suspended: boolean;
+  /** A clone stops every service and keeps its configuration. */
+  readonly stopped: boolean;
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
   readonly protection?: Protection | undefined;
@@ -88,12 +88,12 @@ function withInner(firewall: DesiredServices['firewall'], all: Circumstances['in
 export const ADJUST: {
   readonly [N in DesiredName]: (configured: Configured, now: Circumstances) => DesiredServices[N];
 } = {
-  interfaces: (configured, { suspended }) => (suspended ? [] : configured('interfaces')),
+  interfaces: (configured, { stopped }) => (stopped ? [] : configured('interfaces')),
 
   firewall(configured, now) {
-    const { suspended, detours, inner, protection } = now;
+    const { stopped, detours, inner, protection } = now;
     const firewall = { ...withInner(configured('firewall'), inner), ...(protection && { protection }) };
-    if (suspended) return { ...firewall, guard_only: true };
+    if (stopped) return { ...firewall, guard_only: true };
     const [{ entries }, iptun] = [configured('tproxy'), ADJUST.iptun(configured, now)];
     const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);
     return {
@@ -109,8 +109,8 @@ export const ADJUST: {
   },
 
   tproxy(configured, now) {
-    const { suspended, detours } = now;
-    if (suspended) return { entries: [], exits: [] };
+    const { stopped, detours } = now;
+    if (stopped) return { entries: [], exits: [] };
     const { entries, exits } = configured('tproxy');
     const switched = entries.map((entry) => {
       const peer_id = exitInUse(entry, 'tcp', detours);
@@ -126,8 +126,8 @@ export const ADJUST: {
     };
   },
 
-  iptun(configured, { suspended, detours, older = [] }) {
-    if (suspended) return { peers: [] };
+  iptun(configured, { stopped, detours, older = [] }) {
+    if (stopped) return { peers: [] };
     const inUse = new Map(
       configured('tproxy').entries.map((entry) => [entry.service_id, exitInUse(entry, 'tunnel', detours)]),
     );

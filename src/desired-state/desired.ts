@@ -1,8 +1,5 @@
 import type { Cidr, PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
 import { supports } from '../../events/features.ts';
-import type { Log } from '../../events/log/contract.ts';
-import { outlineOf } from '../../events/log/outline.ts';
 import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type {
   DefaultRoutes,
@@ -22,8 +19,6 @@ import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
-import type { Views } from '../../projections/views.ts';
-import { licenseStateAt } from '../commands/license-state.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
 import type { Desired, Detours, Observed, Queued } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';
@@ -31,21 +26,14 @@ import { hubOf, withKept } from './hub.ts';
 import { type Protected, protectionOf } from './protected-networks.ts';
 
 export interface DesiredDeps {
-  readonly clock: Pick<Clock, 'now'>;
-  readonly log: Pick<Log, 'subscribe'>;
   readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'localPeer' | 'views' | 'bus'>;
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
   readonly guarded?: { readonly networks: Observed<Protected>; readonly defaults: Observed<DefaultRoutes> };
   readonly queued?: Observed<Queued>;
-  /** A clone stops its services, as a suspended license does. */
+  /** A clone stops its services. */
   readonly isClone?: Observed<boolean>;
-}
-
-export function isSuspended(views: Pick<Views, 'license'>, now: number): boolean {
-  const license = views.license();
-  return license !== undefined && licenseStateAt(license.expires_at, now) === 'suspended';
 }
 
 type Routes = Pick<DesiredFirewall, 'classes'> & Pick<DesiredTproxy, 'routes'>;
@@ -96,9 +84,9 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
   };
 }
 
-/** The configured state of the projections, adjusted to the license and to this host's observations. */
+/** The configured state of the projections, adjusted to this host's observations. */
 export function createDesired(deps: DesiredDeps): Desired {
-  const { clock, log, projections, detours, isClone, networks, guarded } = deps;
+  const { projections, detours, isClone, networks, guarded } = deps;
   const protectionFor = memoLast(protectionOf);
   const covering = new CoveringRoutes();
   const routes = routesWork(deps, covering);
@@ -127,14 +115,14 @@ export function createDesired(deps: DesiredDeps): Desired {
         _entries: DesiredServices['tproxy'] | undefined,
         _applies: boolean,
         olderNow: readonly PeerId[],
-        suspended: boolean,
+        stopped: boolean,
         now: Detours,
         inner: readonly InnerNetwork[],
         protection: Protection | undefined,
         queued: Queued,
       ) => {
         const part = ADJUST[name]((other) => projections.desired(other), {
-          suspended,
+          stopped,
           detours: now,
           inner,
           protection,
@@ -154,7 +142,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         name === 'firewall' ? projections.desired('tproxy') : undefined,
         projections.desired('firewall').applies_forward_rules === true,
         olderPeers(),
-        isClone?.current() || isSuspended(projections.views, clock.now()),
+        isClone?.current() ?? false,
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,
         name === 'firewall' && guarded
@@ -226,9 +214,6 @@ export function createDesired(deps: DesiredDeps): Desired {
         ),
         deps.queued?.onChanged(allChanged),
         isClone?.onChanged(allChanged),
-        log.subscribe((events) => {
-          if (outlineOf(events).some(({ type }) => type === 'license.state_changed')) allChanged();
-        }),
       ];
       return () => {
         for (const end of ends) end?.();

@@ -144,7 +144,7 @@ export function createFailover(
     for (const entry of entries) {
       const { service_id, relay_peer_ids: relays } = entry;
       const tcp = tcpReasons.get(service_id) ?? (relays && ({} as Record<string, undefined>));
-      // The engine does not run the service yet, or the license is suspended.
+      // The engine does not run the service yet, or this host is a clone.
       if (tcp === undefined) continue;
       const exits = exitsOfEntry(entry);
       const keyOf = (plane: Plane, exit: PeerId): string => `${service_id} ${plane} ${exit}`;

@@ -55,13 +55,9 @@ function refuseLesser(ours: LicenseDocumentView, theirs: LicenseDocumentView): v
   );
 }
 
-/**
- * A license is a ticket to membership, and one that got into other hands shall not be that for ever. No honest agent comes with one
- * that is out of grace: it may admit nobody itself.
- */
+/** A license that is past its grace period admits nobody. */
 function refuseSpent({ license_id, expires_at }: LicenseDocumentView, now: number): void {
-  const state = licenseStateAt(expires_at, now);
-  if (state === 'read_only' || state === 'suspended')
+  if (licenseStateAt(expires_at, now) === 'read_only')
     throw new HandshakeError(
       'LICENSE_EXPIRED',
       otherReason(`license ${license_id} expired on ${expires_at}; install a new one first`),

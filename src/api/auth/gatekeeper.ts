@@ -10,9 +10,7 @@ import {
   notBootstrapped,
   refuseLockedOut,
   revokedCredential,
-  suspended,
 } from '../../commands/gate.ts';
-import { licenseStateAt } from '../../commands/license-state.ts';
 import { isMember } from '../../commands/peers.ts';
 import { covers, knownScopes, type Scope } from '../../commands/scopes.ts';
 import type { ApiContext, Caller } from '../context.ts';
@@ -109,14 +107,6 @@ export function createGatekeeper(context: ApiContext) {
       return askFullMember(context, request, reply, target);
     }
 
-    const license = views.license();
-    if (
-      access.suspended === undefined &&
-      license !== undefined &&
-      licenseStateAt(license.expires_at, clock.now()) === 'suspended'
-    ) {
-      throw suspended(license);
-    }
     if (signed !== undefined && site !== undefined) {
       if (isLimited(views, localPeer))
         throw limitedRefusal(views, localPeer, 'may not handle requests on behalf of other members');

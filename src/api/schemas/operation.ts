@@ -8,8 +8,6 @@ export interface Access {
   readonly scope: Scope | 'none' | 'any' | 'peer';
   /** Answers before bootstrap. */
   readonly bare?: true;
-  /** Answers while the license is suspended. */
-  readonly suspended?: true;
   /** Answers outside API_OPERATOR_NETWORKS. */
   readonly public?: true;
   /** Answers ordinary clients on a peer with `api_access: internal`. */

@@ -80,7 +80,6 @@ export const OPERATIONS = {
     summary: 'Read the Prometheus metrics',
     scope: 'any',
     bare: true,
-    suspended: true,
     internal: true,
     loopbackOpen: true,
     answers: metricsText,
@@ -89,7 +88,6 @@ export const OPERATIONS = {
     id: 'listMetricsTargets',
     summary: 'List the members for the HTTP service discovery of Prometheus',
     scope: 'peers.read',
-    suspended: true,
     answers: { 200: MetricsTargets },
   },
   'GET /v1/peers/:id/metrics': {
@@ -97,7 +95,6 @@ export const OPERATIONS = {
     lane: 'status',
     summary: 'Read the Prometheus metrics of a member through this agent',
     scope: 'peers.read',
-    suspended: true,
     forwardedAs: '/metrics',
     answers: metricsText,
   },
@@ -106,7 +103,6 @@ export const OPERATIONS = {
     summary: 'Read this document',
     scope: 'none',
     bare: true,
-    suspended: true,
     answers: { 200: Type.Record(Type.String(), Type.Unknown()) },
   },
   'GET /.well-known/openid-configuration': {
@@ -114,7 +110,6 @@ export const OPERATIONS = {
     summary: 'Discover the token endpoint (OpenID Connect)',
     scope: 'none',
     public: true,
-    suspended: true,
     answers: { 200: ServerMetadata },
   },
   'GET /.well-known/oauth-authorization-server': {
@@ -122,7 +117,6 @@ export const OPERATIONS = {
     summary: 'Discover the token endpoint (RFC 8414)',
     scope: 'none',
     public: true,
-    suspended: true,
     answers: { 200: ServerMetadata },
   },
   'GET /.well-known/jwks.json': {
@@ -130,7 +124,6 @@ export const OPERATIONS = {
     summary: 'List the keys that sign access tokens',
     scope: 'none',
     public: true,
-    suspended: true,
     answers: { 200: KeySet },
   },
   'GET /v1/cluster/identity': {
@@ -139,7 +132,6 @@ export const OPERATIONS = {
     scope: 'none',
     public: true,
     forSites: 'question',
-    suspended: true,
     answers: { 200: ClusterIdentity },
   },
   'POST /v1/bootstrap': {
@@ -147,14 +139,12 @@ export const OPERATIONS = {
     summary: 'Create a cluster on this agent',
     scope: 'none',
     bare: true,
-    suspended: true,
     answers: { 201: BootstrapAnswer },
   },
   'POST /v1/oauth/token': {
     id: 'createToken',
     summary: 'Exchange client credentials for an access token',
     scope: 'none',
-    suspended: true,
     transient: true,
     answers: { 200: TokenAnswer },
   },
@@ -162,14 +152,12 @@ export const OPERATIONS = {
     id: 'getLicense',
     summary: 'Show the license',
     scope: 'any',
-    suspended: true,
     answers: { 200: License },
   },
   'PUT /v1/license': {
     id: 'replaceLicense',
     summary: 'Install a license',
     scope: 'admin',
-    suspended: true,
     answers: { 200: License },
   },
   'GET /v1/peers': {
@@ -211,7 +199,6 @@ export const OPERATIONS = {
     summary: 'Give this agent alone another address of a peer',
     scope: 'peers.write',
     transient: true,
-    suspended: true,
     answers: { 200: TriedHint },
   },
   'DELETE /v1/peers/:id': {
@@ -549,21 +536,18 @@ export const OPERATIONS = {
     id: 'resumeChanges',
     summary: 'Let a restored host accept changes without waiting for unreachable members',
     scope: 'admin',
-    suspended: true,
     answers: { 200: Resumed },
   },
   'GET /v1/cluster/rewind': {
     id: 'planRewind',
     summary: 'List the changes that a rewind would drop',
     scope: 'admin',
-    suspended: true,
     answers: { 200: RewindPlan },
   },
   'POST /v1/cluster/rewind': {
     id: 'rewindHistory',
     summary: "Resolve a fork of this host's history by dropping one branch",
     scope: 'admin',
-    suspended: true,
     answers: { 200: Rewound },
   },
   'POST /v1/cluster/sync': {
@@ -578,7 +562,6 @@ export const OPERATIONS = {
     lane: 'status',
     summary: 'Show the peers and health conditions',
     scope: 'peers.read',
-    suspended: true,
     answers: { 200: ClusterStatus },
   },
   'GET /v1/cluster/lock': {
@@ -622,7 +605,6 @@ export const OPERATIONS = {
     id: 'setLogLevel',
     summary: 'Change the log level temporarily',
     scope: 'admin',
-    suspended: true,
     transient: true,
     answers: { 200: LogLevelAnswer },
   },
@@ -673,7 +655,6 @@ export const OPERATIONS = {
     lane: 'search',
     summary: 'Compare the kernel with the desired state',
     scope: 'history.read',
-    suspended: true,
     answers: { 200: Type.Union([Drift, DriftThen]) },
   },
   'GET /v1/activity': {
@@ -740,7 +721,6 @@ export const OPERATIONS = {
     lane: 'status',
     summary: 'Show traffic counters',
     scope: 'services.read',
-    suspended: true,
     answers: { 200: Traffic },
   },
   'GET /v1/services/:id/flows': {
@@ -798,7 +778,6 @@ export const OPERATIONS = {
     id: 'listReconcilers',
     summary: 'Show the state of each reconciler',
     scope: 'services.read',
-    suspended: true,
     answers: { 200: Reconcilers },
   },
   'GET /v1/timeline': {
@@ -812,7 +791,6 @@ export const OPERATIONS = {
     id: 'getTimelineHead',
     summary: 'Show the newest position of the log',
     scope: 'any',
-    suspended: true,
     answers: { 200: TimelineHead },
   },
   'GET /v1/timeline/events': {

@@ -192,6 +192,7 @@ export function* relink(transaction: Transaction, context: DecisionContext, repa
       views,
       { ...inherited(predecessor?.service), ...exits, name, source_peer_id: link.entry },
       at,
+      predecessor !== undefined,
     );
     yield* add(created.events);
     yield* makeLink(transaction, created.result, link, context, predecessor);

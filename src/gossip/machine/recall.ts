@@ -81,8 +81,7 @@ export function createRecall(
     [...links.values()].some((one) => one.state === 'active' && !isLimited(views, one.peer));
 
   const isSpent = (license: { readonly expires_at: string } | undefined): boolean =>
-    license !== undefined &&
-    ['read_only', 'suspended'].includes(licenseStateAt(license.expires_at, clock.now()));
+    license !== undefined && licenseStateAt(license.expires_at, clock.now()) === 'read_only';
 
   function end(session: Session): undefined {
     const attempt = attempts.get(session);

@@ -79,30 +79,17 @@ export const LICENSE_CONDITIONS: readonly Condition[] = [
     summary: 'The license has expired and is in its grace period. Everything still works.',
     detect: inState(
       'grace',
-      (day) => `expired on ${day}. The configuration becomes read-only 14 days after that date`,
+      (day) => `expired on ${day}. New members and new services are refused from 14 days after that date`,
     ),
   },
   {
     code: 'license-read-only',
     severity: 'critical',
     area: 'license',
-    summary: 'The license is past its grace period, so the configuration is read-only.',
+    summary: 'The license is past its grace period, so the cluster cannot grow.',
     detect: inState(
       'read_only',
-      () => 'is past its grace period. The configuration is read-only, but traffic is still carried',
-    ),
-  },
-  {
-    code: 'license-suspended',
-    severity: 'critical',
-    area: 'license',
-    summary: 'The license is suspended, so all services are stopped.',
-    symptoms: ['Traffic is not being routed'],
-    holdsBackReady: true,
-    detect: inState(
-      'suspended',
-      () =>
-        "is suspended: services are stopped. Their traffic is bypassed (NOT encrypted), unless the service is set to 'reject'",
+      () => 'is past its grace period. New members and new services are refused. Everything else still works',
     ),
   },
   {

@@ -1,4 +1,4 @@
-/** Outages that take long to stage: a full disk, a suspended license, a blocked tunnel port. */
+/** Outages that take long to stage: a full disk, an expired license, a blocked tunnel port. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -72,7 +72,7 @@ t.test('a full disk stops neither failover nor return, and leaks nothing', LONG,
 
 for (const FIREWALL_OWNER of ['1', '0'])
   t.test(
-    `transparent, FIREWALL_OWNER=${FIREWALL_OWNER}: kills and a suspended license leak nothing`,
+    `transparent, FIREWALL_OWNER=${FIREWALL_OWNER}: kills and an expired license leak nothing`,
     LONG,
     async (t) => {
       const clocks = new Map<string, MovableClock>();
@@ -98,15 +98,14 @@ for (const FIREWALL_OWNER of ['1', '0'])
         await gives(CARRIED, 'udp');
       }
       for (const clock of clocks.values()) clock.pass(140 * 86_400_000);
-      await gives('ECONNREFUSED', 'tcp');
-      await gives('EPERM', 'udp', undefined, 'entry');
-      await nothingLeaked('license suspended');
+      await gives(CARRIED, 'udp');
+      await nothingLeaked('license expired');
       const latest = lab.agents.at(-1);
       if (latest === undefined) throw new Error('no agent was started');
-      await t.resolves(latest.process.prints(/the license is suspended: traffic is bypassed/));
       await latest.stop();
       await lab.startAgent('entry', { env: envOf('entry') });
-      await nothingLeaked('restarted with a suspended license');
+      await gives(CARRIED, 'udp');
+      await nothingLeaked('restarted with an expired license');
     },
   );
 

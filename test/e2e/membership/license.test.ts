@@ -93,69 +93,31 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     t.ok(await redirected());
   });
 
-  await t.test('read only: no writes, but traffic', async (t) => {
-    await pass(105);
-    await inState('read_only');
-    const writes: readonly [string, string, unknown?][] = [
-      ['POST', '/v1/services', serviceBody('late')],
-      ['PUT', `/v1/services/${service}`, { name: 'late' }],
-      ['DELETE', `/v1/services/${service}`],
-      ['POST', routes, { routes: [{ priority: 2, dest_cidr: '10.99.0.0/24' }] }],
-      ['DELETE', `${routes}/1`],
-      ['POST', '/v1/peers', { address: '192.0.2.1:8080' }],
-      ['PUT', `/v1/peers/${exit.identity.peer_id}`, { name: 'late' }],
-      ['DELETE', `/v1/peers/${exit.identity.peer_id}`],
-      ['DELETE', '/v1/peers/self'],
-      ['POST', '/v1/credentials', {}],
-      ['DELETE', `/v1/credentials/${exit.identity.client_id}`],
-      ['POST', '/v1/cluster/credentials/rotate'],
-      ['POST', '/v1/cluster/lock', {}],
-      ['POST', '/v1/cluster/init', { force: true }],
-    ];
-    for (const [method, path, body] of writes) {
-      const answer = await call(method, path, body);
-      t.equal(answer.status, 422, `${method} ${path}: ${answer.text}`);
-      t.match(answer.json(), { code: 'LICENSE_READ_ONLY' });
-    }
-    for (const path of ['/v1/services', '/v1/peers', '/v1/cluster/status', '/v1/events', '/v1/drift'])
-      t.equal((await call('GET', path)).status, 200, path);
-    t.ok(await redirected(), 'the data plane runs');
-    t.equal((await entry.agent.request('GET', '/readyz')).status, 200);
-  });
-
-  await t.test('suspended: services stop; install, health and recovery stay open', async (t) => {
+  await t.test('long expired: only new members and new services are refused', async (t) => {
     await pass(135);
-    await inState('suspended');
-    await eventually('the rules are gone', async () => !(await redirected()));
+    await inState('read_only');
+    for (const [path, body] of [
+      ['/v1/services', serviceBody('late')],
+      ['/v1/peers', { address: '192.0.2.1:8080' }],
+      ['/v1/invitations', {}],
+    ] as const)
+      t.match((await call('POST', path, body)).json(), { code: 'LICENSE_READ_ONLY' }, path);
+    const { client_id } = (await call('POST', '/v1/credentials', {})).json<{ client_id: string }>();
     for (const [method, path, body] of [
-      ['GET', '/v1/services'],
-      ['POST', '/v1/services', serviceBody('late')],
-      ['GET', '/v1/peers'],
-      ['POST', '/v1/cluster/sync', {}],
+      ['PUT', `/v1/services/${service}`, { name: 'late' }],
+      ['POST', routes, { routes: [{ priority: 2, dest_cidr: '10.99.0.0/24' }] }],
+      ['PUT', `/v1/peers/${exit.identity.peer_id}`, { name: 'late' }],
+      ['DELETE', `/v1/credentials/${client_id}`],
     ] as const) {
       const answer = await call(method, path, body);
-      t.equal(answer.status, 422, `${method} ${path}: ${answer.text}`);
-      t.match(answer.json(), { code: 'LICENSE_SUSPENDED' });
+      t.ok(answer.status < 300, `${method} ${path}: ${answer.text}`);
     }
-    t.equal((await entry.agent.request('GET', '/livez')).status, 200);
-    const ready = await entry.agent.request('GET', '/readyz');
-    t.equal(ready.status, 503);
-    t.has(
-      ready.json().checks.find(({ name }) => name === 'license'),
-      { ok: false },
-    );
-    t.equal((await entry.agent.request('GET', '/metrics')).status, 200);
-    t.match(
-      (await call('GET', '/v1/cluster/status')).text,
-      /"license-suspended"/,
-      'which is what doctor asks',
-    );
-    const recovery = { 'x-arctic-recovery': recoveryOf(entry.agent.configDir) };
-    t.equal((await entry.agent.request('GET', '/v1/services', { headers: recovery })).status, 200);
+    t.match((await call('GET', '/v1/cluster/status')).text, /"license-read-only"/);
+    t.equal((await entry.agent.request('GET', '/readyz')).status, 200);
 
     await entry.agent.stop();
     await cluster.lab.startAgent('entry', { env: { HEARTBEAT_SECONDS: '1', ...clocks[0]?.env } });
-    t.notOk(await redirected(), 'a restart does not bring the services back');
+    await t.resolves(eventually('the data plane runs, also after a restart', redirected));
   });
 
   await t.test('only a good license replaces it, and then all is as before', async (t) => {
@@ -180,14 +142,6 @@ t.test('a license from its first day to its replacement', { timeout: 200_000 }, 
     const replaced = await call('PUT', '/v1/license', genuine);
     t.equal(replaced.status, 200, replaced.text);
     await inState('valid');
-    await eventually('the rules are back', redirected);
-    const { services } = (await call('GET', '/v1/services')).json<{ services: { id: string }[] }>();
-    const history = await call('GET', `/v1/history?of=${services[0]?.id}`);
-    const { periods } = history.json<{ periods: { cause: string }[] }>();
-    t.match(
-      periods.find(({ cause }) => cause === 'license_suspended'),
-      { traffic: 'direct', until: String },
-    );
     const third = await call('POST', '/v1/services', serviceBody('third'));
     t.equal(third.status, 201, `the wider caps count: ${third.text}`);
     await eventually('and the other agent has it', async () =>

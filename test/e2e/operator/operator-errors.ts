@@ -237,13 +237,7 @@ clusters:
   LICENSE_READ_ONLY: {
     async refused(world) {
       await world.later('third', 5 + 14 + 1);
-      return third(world, 'peers', 'update', 'third', '--name', 'renamed', '--trace');
-    },
-  },
-  LICENSE_SUSPENDED: {
-    async refused(world) {
-      await world.later('third', 5 + 14 + 30 + 1);
-      return third(world, 'peers', 'list', '--trace');
+      return third(world, 'peers', 'invite', '--trace');
     },
   },
   UNAVAILABLE: {

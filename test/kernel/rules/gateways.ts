@@ -157,8 +157,6 @@ export async function writeTables(kernel, { projections, views, routes = ROUTES 
   protection.stop();
   const state = createDesired({
     projections,
-    clock: { now: () => 0 },
-    log: { subscribe: () => () => undefined },
     detours: observed(new Map()),
     networks: observed([{ interface: 'lan0', address: '10.0.0.1', cidr: HERE, leads_to: [] }]),
     inner: observed(innerNetworks([], routingOf(routes), { uplinks: [], peers: [], networks: [HERE] })),

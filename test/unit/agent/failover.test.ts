@@ -78,7 +78,7 @@ function createWorld({ answersProbes = true } = {}) {
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
   start();
-  const desired = createDesired({ clock, log, projections, detours, networks: observed([]) });
+  const desired = createDesired({ projections, detours, networks: observed([]) });
   const { views } = projections;
   const reconcilers = {
     status: () => [],

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { Compile } from 'typebox/compile';
 import { createIds } from '../../../events/ids.ts';
@@ -163,7 +162,7 @@ t.test('each state of the license refuses what it should', async (t) => {
   const { send, clock, license } = harness;
   const first = await harness.bootstrap({ days: 100 });
   const token = () => harness.token(first.client_id, first.client_secret);
-  const target = harness.admit('exit');
+  const [target, stolen] = [harness.admit('exit'), harness.admit('stolen')];
   const create = async () =>
     send('POST', '/v1/services', { token: await token(), body: { target_peer_id: target } });
   const state = async () => (await send('GET', '/v1/license', { token: await token() })).body.state;
@@ -176,18 +175,11 @@ t.test('each state of the license refuses what it should', async (t) => {
   clock.advance(12 * DAY);
   t.equal(await state(), 'read_only');
   t.match(await create(), { status: 422, body: { code: 'LICENSE_READ_ONLY' } });
-  t.equal((await send('GET', '/v1/services', { token: await token() })).status, 200);
-  clock.advance(30 * DAY);
-  t.equal(await state(), 'suspended');
-  t.match(await create(), { status: 422, body: { code: 'LICENSE_SUSPENDED' } });
-  t.match(await send('GET', '/v1/services', { token: await token() }), {
-    body: { code: 'LICENSE_SUSPENDED' },
-  });
-  t.equal((await send('GET', '/livez')).status, 200);
-  t.equal((await send('GET', '/readyz')).status, 503);
-  const recovery = readFileSync(harness.recoveryFile, 'utf8').trim();
-  const byRecovery = await send('GET', '/v1/services', { headers: { 'x-arctic-recovery': recovery } });
-  t.equal(byRecovery.status, 200, 'recovery stays open');
+  clock.advance(400 * DAY);
+  t.equal(await state(), 'read_only');
+  t.match(await create(), { status: 422, body: { code: 'LICENSE_READ_ONLY' } });
+  t.equal((await send('GET', '/readyz')).status, 200);
+  t.equal((await send('DELETE', `/v1/peers/${stolen}`, { token: await token() })).status, 200);
   t.equal((await send('PUT', '/v1/license', { token: await token(), body: license() })).status, 200);
   t.equal(await state(), 'valid');
   t.equal((await create()).status, 201);

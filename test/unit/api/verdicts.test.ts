@@ -10,13 +10,12 @@ import { History, peer } from '../projections/history.ts';
 const [entry, exit] = [peer(1), peer(2)];
 const APPLIED = { state: 'applied', reason: null } as const;
 
-for (const [cause, { removed, isClone = false, year = 2027 }, fates] of [
+for (const [cause, { removed, isClone = false }, fates] of [
   [null, {}, ['carried', 'carried']],
   ['exit_removed', { removed: exit }, ['direct', 'refused']],
   ['entry_removed', { removed: entry }, ['direct', 'direct']],
   ['host_is_clone', { isClone: true }, ['direct', 'refused']],
-  ['license_suspended', { year: 2031 }, ['direct', 'refused']],
-] as [string | null, { removed?: typeof exit; isClone?: boolean; year?: number }, string[]][])
+] as [string | null, { removed?: typeof exit; isClone?: boolean }, string[]][])
   t.test(`${cause}`, async (t) => {
     const history = new History();
     for (const n of [1, 2]) history.member(n);
@@ -32,7 +31,6 @@ for (const [cause, { removed, isClone = false, year = 2027 }, fates] of [
     for (const event of history.events) views.apply(event);
     const nowOf = servicesNow({
       ...{ views, identity: { peerId: entry }, detours: () => new Map(), isClone: () => isClone },
-      clock: { now: () => Date.UTC(year, 0) } as never,
       outcomes: { deviations: () => [], totals: () => [] },
       reconcilers: {
         status: () => [],

@@ -72,9 +72,7 @@ t.test('refusals of an agent, and of compose on bare agents', async (t) => {
   ])
     await refused(line);
   agent.clock.advance((5 + 14) * DAY_MS);
-  await refused('services update web --name late');
-  agent.clock.advance(30 * DAY_MS);
-  await refused('peers list');
+  await refused('peers invite');
   snapshot('member');
 });
 

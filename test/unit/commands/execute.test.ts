@@ -119,11 +119,11 @@ t.test('changes of state of the license are recorded once each, with time and wi
   clock.advance(30 * DAY);
   t.equal(watch.check(), 'grace');
   clock.advance(50 * DAY);
-  t.equal(watch.check(), 'suspended');
+  t.equal(watch.check(), 'read_only');
   t.same(recorded().slice(1), [
     ['valid', 'warning'],
     ['warning', 'grace'],
-    ['grace', 'suspended'],
+    ['grace', 'read_only'],
   ]);
   run((now, at) => decideReplaceLicense(now, license(365), at));
   watch.start();

@@ -15,9 +15,9 @@ import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, viewsOfSites } from './site
 
 const RECOVERY = { kind: 'recovery', id: null, address: null } as const;
 const EXPIRY = AT_HQ.now + 1_000;
-const [READ_ONLY, SUSPENDED] = [Date.parse('2030-02-01'), Date.parse('2030-06-01')];
+const EXPIRED = Date.parse('2030-06-01');
 
-t.test('a change needs a license in force, a membership, and the lease of a cluster lock', async (t) => {
+t.test('a change needs a membership, and the lease of a cluster lock', async (t) => {
   const views = viewsOfSites((sites) => {
     const lock = { fence: 2, holder: 'anna', purpose: 'apply', expires_at_ms: EXPIRY };
     sites.add(HQ, 'cluster.lock_acquired', id('clu', 1), lock, AT_HQ.now);
@@ -31,9 +31,7 @@ t.test('a change needs a license in force, a membership, and the lease of a clus
     [{ actor: RECOVERY }, ALLOWED],
     [{ now: EXPIRY }, ALLOWED],
     [{ now: EXPIRY, fence: 2 }, /no longer holds the cluster lock \(lease 2\)/],
-    [{ now: READ_ONLY }, /its grace period is over/],
-    [{ now: SUSPENDED }, /is suspended/],
-    [{ now: SUSPENDED, actor: RECOVERY }, ALLOWED],
+    [{ now: EXPIRED }, ALLOWED],
     [{ localPeer: SECOND, actor: RECOVERY }, /this agent left cluster/],
     [{ localPeer: SHOP }, /this agent was removed from cluster/],
   ];

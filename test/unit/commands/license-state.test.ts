@@ -15,9 +15,7 @@ t.test('each state begins on its day', async (t) => {
     [0, 'grace'],
     [14 * DAY - 1, 'grace'],
     [14 * DAY, 'read_only'],
-    [44 * DAY - 1, 'read_only'],
-    [44 * DAY, 'suspended'],
-    [1_000 * DAY, 'suspended'],
+    [1_000 * DAY, 'read_only'],
   ];
   for (const [offset, state] of cases)
     t.equal(licenseStateAt(expires, EXPIRY + offset), state, `${offset / DAY} days`);
@@ -29,7 +27,7 @@ t.test('the next change is the first moment of another state', async () => {
       const now = EXPIRY + offset;
       const state = licenseStateAt(expires, now);
       const next = nextLicenseChange(expires, now);
-      if (next === undefined) return state === 'suspended';
+      if (next === undefined) return state === 'read_only';
       return (
         next > now && licenseStateAt(expires, next - 1) === state && licenseStateAt(expires, next) !== state
       );

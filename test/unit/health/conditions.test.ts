@@ -189,7 +189,6 @@ t.test('readyz: one check a part, not ok while a condition holds it back', async
   const failed = (change: Partial<Facts>) =>
     readiness({ ...WELL, ...change }).flatMap(({ name, ok }) => (ok ? [] : [name]));
   t.same(failed(ILL['reconciler-failed'] ?? {}), ['reconciler firewall']);
-  t.same(failed(license('suspended')), ['license']);
   t.same(failed(license('read_only')), [], 'the data plane runs');
   t.same(failed(agent({ caughtUp: false })), ['projections']);
   t.same(failed(peer({ state: 'unreachable' })), [], 'another host does not make this one unready');

@@ -22,13 +22,11 @@ interface Wiring {
   readonly serviceName?: (id: string) => string;
 }
 
-/** The desired state of a host without outages, under a license that has not expired. */
+/** The desired state of a host without outages. */
 export const desiredIn = (projections: Projections, networks: DesiredDeps['networks'] = observed([])) =>
   createDesired({
     projections,
     networks,
-    clock: { now: () => 0 },
-    log: { subscribe: () => () => undefined },
     detours: observed(new Map()),
   });
 
