@@ -32,6 +32,8 @@ export interface Command {
   readonly legends?: readonly Legend[];
   readonly args?: readonly Argument[];
   readonly flags?: readonly Flag[];
+  /** Boolean flags of earlier releases that chose what is the default now. They are accepted, ignored and not documented. */
+  readonly retiredFlags?: readonly string[];
   readonly examples: readonly Example[];
   /**
    * Absent: the command asks an agent, which `--url` and `--peer` choose.

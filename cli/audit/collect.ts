@@ -138,7 +138,7 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
   const client = await context.hostClient();
   const { members, histories, records } = await inTemporaryDirectory('arctic-audit-', (directory) =>
     withProgress(context, 'exporting', (show) =>
-      writeBundle({ client, directory, show, withoutLicense: input.flag('without-license') }, period, target),
+      writeBundle({ client, directory, show, withoutLicense: !input.flag('with-license') }, period, target),
     ),
   );
   const present = members.filter(({ is_member }) => is_member);
@@ -148,7 +148,7 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
     histories.has(peer_id) &&
     (typeof record === 'object' && record.history
       ? !record.history.report.header.filter.without_license
-      : !input.flag('without-license'));
+      : input.flag('with-license'));
   const { version } = readBuild();
   const notes = [
     `Wrote the history of ${histories.size} of ${counted(present.length, 'member')}${former.length > 0 ? `, and the record of ${counted(former.length, 'former member')},` : ''} to ${target}.`,
@@ -159,11 +159,7 @@ export async function exportBundle(context: Context, input: Input): Promise<numb
           `Warning: the agent runs Arctic ${records.version}, which may refuse the report of this program, ${version}. Upgrade this program, and export again.`,
         ]
       : []),
-    ...(present.some(hasLicense)
-      ? [
-          "Warning: this bundle contains the license, which lets any host join unless you have run 'arctic cluster close'. To omit the license, use --without-license.",
-        ]
-      : []),
+    ...(present.some(hasLicense) ? ['Warning: this bundle contains the license, so keep it secret.'] : []),
   ];
   for (const note of notes) terminal.note(printable(note));
   return absent.length > 0 ? EXIT.connection : EXIT.success;

@@ -43,19 +43,9 @@ const save = (bytes: AsyncIterable<Uint8Array>, path: string): Promise<Part> =>
     throw error instanceof LimitError ? new Failure(EXIT.general, `its ${error.message}`) : error;
   });
 
-/** An agent before 1.8 has no witnesses, and refuses the parameter. */
 async function download(client: Client, path: string, { withoutLicense }: Job): Promise<Part> {
-  const open = (query: object) =>
-    client.open('/v1/audit', { query: { ...query, without_license: withoutLicense || undefined } });
-  const refuses = (error: unknown): boolean => error instanceof Refusal && error.status === 400;
-  const bytes = await open({ with_witnesses: true })
-    .catch((error: unknown) => (refuses(error) ? open({}) : Promise.reject(error)))
-    .catch((error: unknown) => {
-      throw refuses(error) && withoutLicense
-        ? new Failure(EXIT.general, 'its agent is too old for --without-license')
-        : error;
-    });
-  return save(bytes, path);
+  const query = { with_witnesses: true, without_license: withoutLicense };
+  return save(await client.open('/v1/audit', { query }), path);
 }
 
 async function routeUsage(client: Client): Promise<Usage> {

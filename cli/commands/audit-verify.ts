@@ -56,7 +56,7 @@ async function verifiedReport(
   const { header } = full;
   if (header === undefined || !(header.complete || (isWhole(header.filter) && header.filter.until === null)))
     throw usageFailure(
-      `--against needs a full export, but ${full.path} is filtered. Export again without filters; --without-license is allowed.`,
+      `--against needs a full export, but ${full.path} is filtered. Export again without filters.`,
     );
   const rows = await reportRowsOf(path);
   if (rows === undefined) {

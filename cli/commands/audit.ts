@@ -57,7 +57,12 @@ async function agentSource(context: Context): Promise<Source> {
     async open({ types, after, ...query }) {
       try {
         return await client.open('/v1/audit', {
-          query: { ...query, type: types?.join(',') },
+          query: {
+            // The agent's default omits the license.
+            ...(query.format !== 'report' && { without_license: false }),
+            ...query,
+            type: types?.join(','),
+          },
           body: after && { after },
         });
       } catch (error) {
@@ -277,14 +282,14 @@ function readFormat(context: Context, input: Input): Format {
 /** The start and the filter that follow from the export that `--after` names. */
 async function continuing(context: Context, file: string, asked: Wanted): Promise<Wanted> {
   const previous = await withProgress(context, 'verifying', (show) => previousPart(file, show));
-  const { types, actor, without_license } = previous.filter;
+  const { types, actor } = previous.filter;
   const isFiltered = types !== null || actor !== null;
   const subset = { types: asked.types ?? types, actor: asked.actor ?? actor };
   if (isFiltered && !sameSubset(subset, previous.filter))
     throw usageFailure(
       `--after: ${file} was exported with a different --type or --actor, so the series of exports would have gaps. Omit both flags to reuse that file's filter.`,
     );
-  if (isFiltered || without_license)
+  if (isFiltered)
     context.terminal.note(
       printable(
         `Note: this export uses the same filter as ${file}: ${filterWords({ ...previous.filter, since: null, until: null }).join(', ')}.`,
@@ -295,7 +300,6 @@ async function continuing(context: Context, file: string, asked: Wanted): Promis
     ...continuationOf(previous),
     types: subset.types ?? undefined,
     actor: subset.actor ?? undefined,
-    ...(without_license && { without_license }),
     ...(asked.format === 'report' && { annotate: true }),
   };
 }
@@ -308,6 +312,7 @@ async function extentUpTo(source: Source, until: string): Promise<Extent | undef
     types: undefined,
     actor: undefined,
     format: 'jsonl',
+    without_license: true,
   } as const;
   const nowhere: Sink = { write: async () => {}, finish() {}, abandon() {} };
   return (await copy(await source.open(nothing), nowhere, 'jsonl', () => {})).extent;
@@ -345,7 +350,8 @@ export const exportHistory: Run = async (context, input) => {
       types: input.list('type'),
       actor: await readName(context, input, 'actor', source.find),
       format,
-      ...(input.flag('without-license') && { without_license: true }),
+      // A report never has the license.
+      ...(format !== 'report' && !input.flag('with-license') && { without_license: true }),
       ...(input.flag('annotate') && { annotate: true }),
       ...(input.flag('concise') && { annotate: true, concise: true }),
       ...(input.flag('with-witnesses') && { with_witnesses: true }),
@@ -375,10 +381,7 @@ export const exportHistory: Run = async (context, input) => {
       terminal.note(
         'Warning: this export may omit changes that reached this host late, because the agent is too old to include them. Upgrade it, or read its database with --db.',
       );
-    if (license)
-      terminal.note(
-        'Warning: this export contains the license, which lets any host join unless you have run `arctic cluster close`. To omit the license, use --without-license.',
-      );
+    if (license) terminal.note('Warning: this export contains the license, so keep it secret.');
   } finally {
     source.close();
   }

@@ -35,14 +35,17 @@ export function namesOf(group: Group, command: Command): readonly string[] {
 
 /** Flags of a command with the global ones; its own win over a global one of the same name. */
 export function flagsOf(command: Command | undefined): readonly Flag[] {
-  const own = command?.flags ?? [];
+  const retired = (command?.retiredFlags ?? []).map((name): Flag => ({ name, type: 'boolean', summary: '' }));
+  const own = [...(command?.flags ?? []), ...retired];
   return [...own, ...GLOBAL_FLAGS.filter((flag) => !own.some((mine) => mine.name === flag.name)), HELP_FLAG];
 }
 
 /** The flags that help and completion offer. */
 export const offeredFlags = (command: Command | undefined): readonly Flag[] =>
   flagsOf(command).filter(
-    (flag) => command === undefined || !GLOBAL_FLAGS.includes(flag) || applies(flag, command),
+    (flag) =>
+      command === undefined ||
+      (GLOBAL_FLAGS.includes(flag) ? applies(flag, command) : !command.retiredFlags?.includes(flag.name)),
   );
 
 interface FlagMatch {

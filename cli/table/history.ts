@@ -298,12 +298,12 @@ export const AUDIT: Group = {
   commands: [
     {
       name: 'audit export',
+      retiredFlags: ['without-license'],
       summary: 'Export each change with its author, address, old and new values, and signature.',
       description:
         'Exports the history from a running agent. The agent seals the export by signing it. If you ' +
         'filter the export, each omitted event is replaced with its hash, so that the file can still be ' +
-        "verified. An export in the 'jsonl' or 'csv' format contains the license if your credential has " +
-        "the 'admin' scope. To omit the license, use --without-license. An export with --since also " +
+        'verified. The events that contain the license are omitted in this way, too. An export with --since also ' +
         'includes older changes that reached the host late, so two exports can overlap. To get each ' +
         'change exactly once, use --after instead. To export the whole cluster as one archive, called a ' +
         "bundle, use --all. A bundle always contains every member's full history, and the flags --since " +
@@ -347,10 +347,10 @@ export const AUDIT: Group = {
             'Write a CSV report like the one from --annotate, but omit routine events. Verifying this report requires Arctic 1.9 or later.',
         },
         {
-          name: 'without-license',
+          name: 'with-license',
           type: 'boolean',
           summary:
-            'Leave the license out of the export. Events that contain the license are replaced with their hashes, so the file can still be verified.',
+            "Include the license, so that 'audit verify' can also recompute the old and new values. Needs the 'admin' scope.",
         },
         {
           name: 'with-witnesses',

@@ -132,7 +132,7 @@ export function EventList({
           <button
             type="button"
             title="All events of this period, without the license, for 'arctic audit verify'"
-            onClick={() => save('/v1/audit', { ...range, without_license: 'true' }, 'arctic-audit.jsonl')}
+            onClick={() => save('/v1/audit', range, 'arctic-audit.jsonl')}
           >
             Export signed log
           </button>

@@ -59,7 +59,7 @@ const AuditQuery = Type.Object(
     without_license: Type.Optional(
       Type.Boolean({
         description:
-          'Replace the events that contain the license with their hashes. This is always done if the caller lacks the `admin` scope.',
+          'Replace the events that contain the license with their hashes. This is the default, and `false` needs the `admin` scope.',
       }),
     ),
   },
@@ -169,6 +169,9 @@ export function auditEndpoints(app: App, context: ApiContext): void {
         'FORBIDDEN',
         "an export with the license needs the scope admin. To export without the license, omit 'without_license' or set it to true.",
       );
+    const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
+    // A report has no license to omit.
+    const withholds = query.without_license ?? (!isAdmin || format !== 'report');
     const types = query.type?.split(',') ?? null;
     // In full, for it stands in the export and is read there without this API.
     const filter: AuditFilter = {
@@ -176,7 +179,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
       until: bound('until', 'last'),
       types,
       actor: query.actor === undefined ? null : await directory.idOf(query.actor, 'actor'),
-      ...((query.without_license || !isAdmin) && { without_license: true }),
+      ...(withholds && { without_license: true }),
       ...(after && { continued: true }),
       ...(query.concise && { concise: true }),
     };
@@ -187,7 +190,6 @@ export function auditEndpoints(app: App, context: ApiContext): void {
         "to continue an earlier export, set 'since' to the time at which that export ended.",
       );
     if (after !== undefined) expectSameCluster(log, after);
-    const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
     if (query.annotate && format !== 'report')
       throw new ArcticError(
         'INVALID_REQUEST',

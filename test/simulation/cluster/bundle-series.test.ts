@@ -47,7 +47,7 @@ const said = await withSimulatedCluster(star(2), 2, async (cluster, world) => {
     await hq(`routes update 1 --service from-branch-1 --yes --dest-cidr ${cidr}`);
     await sleep(27_000);
   }
-  await bundle('first', '--without-license');
+  await bundle('first');
   t.match(await verify('first', pathOf('absent')), { code: 2, stderr: /no\ssuch\sfile/ });
   await sleep(30_000);
   await bundle('second', `--since ${iso(cluster.now() - 10_000)}`);

@@ -107,7 +107,7 @@ await withSimulatedCluster(plan, 1, async (cluster, world) => {
   const [since, until] = [monday, monday + 7 * DAY].map((ms) => new Date(ms).toISOString());
   // The command line reads the clock of this process.
   Date.now = now;
-  const line = `audit export --all --without-license --since ${since} --until ${until} --file ${sample}`;
+  const line = `audit export --all --since ${since} --until ${until} --file ${sample}`;
   const { stderr } = await cluster.arctic(HUB, ...line.split(' '));
   const { public_key } = await call<{ public_key: string }>(cluster, HUB, 'GET', '/v1/cluster/identity');
   process.stdout.write(`${stderr}The collector's key, for audit-format.md: ${public_key}\n`);

@@ -23,7 +23,7 @@ t.test('the export is streamed, sealed and filtered; a reader that goes away cos
     for (const line of text.split('\n').slice(0, -1)) verifier.push(line);
     return verifier.finish();
   };
-  const whole = await send('GET', '/v1/audit', { token });
+  const whole = await send('GET', '/v1/audit?without_license=false', { token });
   t.equal(whole.headers['content-type'], 'application/x-ndjson; charset=utf-8');
   t.match(verify(whole.text), { sound: true, sealed: true, changesRecomputed: true, events: log.head - 1 });
   const csv = await send('GET', `/v1/audit?format=csv&type=service.created`, { token });

@@ -45,7 +45,7 @@ t.test('an auditor exports, and gets nothing that grants access', async (t) => {
   t.same(made.scopes, ['audit.read']);
   t.notMatch(JSON.stringify(recorded('credential.created')), made.client_id, 'older agents do not know it');
   const { signature } = (await send('GET', '/v1/license', { token: admin })).body;
-  t.match((await send('GET', '/v1/audit', { token: admin })).text, signature);
+  t.match((await send('GET', '/v1/audit?without_license=false', { token: admin })).text, signature);
   for (const path of [
     'audit',
     'audit?format=csv',

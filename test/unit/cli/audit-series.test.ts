@@ -142,7 +142,7 @@ t.test('exports and reports across a partition', async (t) => {
 
   await t.test('a filter is kept', async (t) => {
     const { stderr } = await good('audit export --after ./deletions.csv --file ./more.jsonl');
-    t.match(stderr, /uses the same filter as .*: only route.deleted\./);
+    t.match(stderr, /uses the same filter as .*: without the license, only route.deleted\./);
     t.same(hashesIn('more.jsonl'), [1, 0]);
     await good('audit verify ./deletions.csv ./more.jsonl');
   });

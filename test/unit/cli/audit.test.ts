@@ -91,7 +91,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
   });
 
   await t.test('audit', async (t) => {
-    await good('audit', 'export', '--file', at('all.jsonl'));
+    await good('audit', 'export', '--with-license', '--file', at('all.jsonl'));
     t.equal(statSync(at('all.jsonl')).mode & 0o777, 0o600);
     const key = Buffer.from(agent.identity.publicKey).toString('base64');
     const verified = await good('audit', 'verify', at('all.jsonl'), '--root-key', key);
@@ -121,7 +121,7 @@ t.test('history is exported, verified, replayed and compared, live and offline',
     );
     t.match(
       await good('audit', 'verify', at('some.csv')),
-      /3 events, .* left out as hashes.*\nThe log ended at position \d+; asked for: only route\.added, service\.updated\.\n/,
+      /3 events, .* left out as hashes.*\nThe log ended at position \d+; asked for: without the license, only route\.added, service\.updated\.\n/,
     );
     t.match(verified, /\nThe log ended at position \d+; nothing was filtered out\.\n/);
     const other = await home.run(['audit', 'verify', at('copy.db')]);

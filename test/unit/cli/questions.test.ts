@@ -161,18 +161,19 @@ Incidents
     });
   });
 
-  await t.test('the license stays out on request', async (t) => {
+  await t.test('the license stays out unless asked for', async (t) => {
     for (const source of ['', ` --db ${join(dirname(agent.recoveryFile), 'arctic.db')}`])
       for (const filter of ['', ' --format csv', ' --type cluster.created', ' --until 1']) {
-        t.match(await run(`audit export${source}${filter}`), {
+        t.match(await run(`audit export${source}${filter} --with-license`), {
           stdout: license.signature,
           stderr: 'contains the license',
         });
-        const { stderr } = await run(`audit export${source}${filter} --without-license --file ./safe`);
+        const { stderr } = await run(`audit export${source}${filter} --file ./safe`);
         t.notMatch(stderr, 'contains the license');
         t.notOk(read('safe').includes(license.signature));
         t.match(await good('audit verify ./safe'), /without the license.*verifies/s);
       }
+    t.notMatch(await good('audit export --without-license'), license.signature, 'the flag of 1.11');
   });
 
   await t.test('an export explains its surprises', async (t) => {
