@@ -100,7 +100,7 @@ async function lookAround(context: Context, input: Input): Promise<World> {
   return {
     input,
     asker,
-    chooser: input.flag('unattended') ? DEFAULT_ANSWERS : asker,
+    chooser: asker ?? DEFAULT_ANSWERS,
     join: given,
     interfaces,
     lines,

@@ -271,6 +271,5 @@ export async function finish(
     (mustWait && !hasClient) ||
     (mustMeasure && !tried?.line?.carried) ||
     (input.flag('reverse') && !site && !tried?.reversed);
-  // With --yes, a script that asked for no test keeps its exit code.
-  return failedTest || ((world.chooser ?? plan.site) !== undefined && !works) ? EXIT.partial : EXIT.success;
+  return failedTest || !works ? EXIT.partial : EXIT.success;
 }

@@ -283,8 +283,8 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
 
 /** The service would be refused after the join. */
 function refuseUngranted(world: World, plan: Plan): void {
-  const { input, chooser } = world;
-  const makesService = input.list('dest-cidr') ?? (chooser && offersService(world, plan));
+  const { input } = world;
+  const makesService = input.list('dest-cidr') ?? offersService(world, plan);
   if (
     !input.flag('keep-source') ||
     !makesService ||
@@ -334,15 +334,13 @@ export function agreeOnHost(
     };
 
     let plan = await enter(await findCluster(world, answers));
-    const chooser = asker ?? outer.chooser;
     if (
-      chooser !== undefined &&
       world.lines.length > 1 &&
       world.standing === undefined &&
       !plan.uplinks &&
       !plan.joining?.welcome?.replaces
     )
-      plan = keep({ uplinks: await askUplinks(world, chooser) });
+      plan = keep({ uplinks: await askUplinks(world, asker ?? outer.chooser) });
     while (asker !== undefined) {
       const lines = summaryOf(world, plan);
       const key = await asker.choose({

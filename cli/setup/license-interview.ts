@@ -198,9 +198,9 @@ export async function findLicense(
     const { maxNodes, maxServices } = issuedHere(world);
     return { ...issuedHere(world), ...saved, maxNodes, maxServices };
   }
-  if (joining === null && world.chooser !== undefined) return issuedOnce(world, 'self');
+  if (joining === null) return issuedOnce(world, 'self');
   if (asker !== undefined) return askLicense(world, asker, joining);
-  if (joining?.secret === undefined) return missing('a license', '--license-file FILE or --customer ID');
+  if (joining.secret === undefined) return missing('a license', '--license-file FILE or --customer ID');
   return missing(
     'the license, which a member older than v1.6.0 cannot send',
     '--license-file FILE and --trust-root FILE',

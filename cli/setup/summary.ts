@@ -26,13 +26,12 @@ export function ownNetworks(world: World, parent: string): readonly string[] {
   return [...new Set([...lansOf(world, { parent }), ...all.filter(isPrivate)])].slice(0, MOST_IN_REACH);
 }
 
-/** `--yes` keeps the defaults that it always had. All other runs get TLS, `auto`, and the interface that leads to the member. */
+/** The wizard and scripts have the same defaults. */
 export function planOf(world: World, answers: Answers, joining: Joining | null): Plan {
   const { standing, interfaces, hostName } = world;
-  const isWizard = world.chooser !== undefined;
   const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
-  const seenOn = isWizard ? interfaceWith(world, joining?.welcome?.seen ?? advertised) : undefined;
-  const selfSigned = isWizard && standing === undefined && mayChooseTls(world) && world.canSelfSign;
+  const seenOn = interfaceWith(world, joining?.welcome?.seen ?? advertised);
+  const selfSigned = standing === undefined && mayChooseTls(world) && world.canSelfSign;
   const isFirst = joining === null && !standing?.others;
   const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
   const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
@@ -47,13 +46,13 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     uplinks: answers.uplinks,
     tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
     closed: answers.closed === true,
-    reach: (isWizard || answers.reach) && isFirst ? reach : null,
+    reach: isFirst ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
     ...(answers.site && { site: answers.site }),
     onFailure: answers.onFailure,
     ...(answers.keepSource &&
       (joining?.welcome?.replaces || mayKeepSource(termsOf(world, joining))) && { keepSource: true }),
-    transport: answers.transport ?? (isWizard ? 'auto' : undefined),
+    transport: answers.transport ?? 'auto',
   };
 }
 

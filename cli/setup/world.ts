@@ -14,8 +14,8 @@ export interface World {
   readonly input: Input;
   /** Undefined: nobody is there to answer. */
   readonly asker: Asker | undefined;
-  /** Answers the questions that have a safe default: the person, or the defaults with --unattended. Undefined with --yes. */
-  readonly chooser: Asker | undefined;
+  /** Answers the questions that have a safe default: the person, or the defaults in a script. */
+  readonly chooser: Asker;
   /** The text of --join, or the token in --join-file. */
   readonly join: string | undefined;
   readonly interfaces: Inspection['interfaces'];

@@ -4,7 +4,7 @@ export const SETUP_FLAGS = [
   {
     name: 'unattended',
     type: 'boolean',
-    summary: 'Run without prompts, with HTTPS and invitations. Recommended for scripts.',
+    summary: 'Run without prompts, and accept the wizard\'s defaults. --yes does the same.',
   },
   {
     name: 'connect-sites',
@@ -76,14 +76,14 @@ export const SETUP_FLAGS = [
     type: 'integer',
     value: 'N',
     summary:
-      'Maximum number of peers that the new license allows. The default is 1000, or 10 if you use --yes without --unattended.',
+      'Maximum number of peers that the new license allows. The default is 1000.',
   },
   {
     name: 'max-services',
     type: 'integer',
     value: 'N',
     summary:
-      'Maximum number of services that the new license allows. The default is 2000, or 100 if you use --yes without --unattended.',
+      'Maximum number of services that the new license allows. The default is 2000.',
   },
   {
     name: 'advertise-address',
@@ -220,7 +220,7 @@ export const SETUP_FLAGS = [
     value: 'TYPE',
     choices: ['tcp', 'kcp', 'auto'],
     summary:
-      "Transport of the new service. The default is 'auto', or 'tcp' if you use --yes without --unattended.",
+      "Transport of the new service. The default is 'auto'.",
   },
   {
     name: 'on-failure',

@@ -16,9 +16,7 @@ export const SETUP: Group = {
         'site or creates a one-way service, and checks the result. Press Esc to return to the previous question. If setup is ' +
         'interrupted, run it again to resume. In scripts, use --unattended to accept the defaults, and ' +
         'use flags to change them. The exit code is 6 if the host was set up but its site or service does not ' +
-        'work. Avoid using --yes without --unattended, because that mode exists only for older ' +
-        "scripts. With --yes alone, setup uses plain HTTP and the 'tcp' transport, lets hosts join " +
-        'without an invitation, and exits with code 6 only if a test that you requested fails.',
+        'work.',
       flags: SETUP_FLAGS,
       examples: [
         { line: 'arctic setup', says: 'the first host' },

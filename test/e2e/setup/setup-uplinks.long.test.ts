@@ -34,7 +34,7 @@ t.test('setup asks a person which of two lines is metered, and a script nothing'
     });
     return declared('exit', exit.env);
   };
-  t.strictSame(await script(), [[], []]);
-  t.strictSame(await script('--uplinks', 'wan0,wan1'), [['wan0', 'wan1'], []]);
-  t.strictSame(await script(), [['wan0', 'wan1'], []], 'they stay');
+  t.strictSame(await script(), [['wan0', 'wan1'], []]);
+  t.strictSame(await script('--uplinks', 'wan1'), [['wan1'], []]);
+  t.strictSame(await script(), [['wan1'], []], 'they stay');
 });

@@ -35,23 +35,15 @@ function attended(...answers: (string | boolean)[]) {
   return planIn(worldOf({ first: true }, person, person));
 }
 
-t.test('--unattended has the plan of --first and Enter, and --yes keeps its own', async (t) => {
+t.test('a script has the plan of --first and Enter', async (t) => {
   const plan = await unattended();
   t.strictSame(plan, await attended());
   t.has(plan, {
     tls: 'self-signed',
-    closed: true,
     transport: 'auto',
     reach: ['10.2.0.0/16'],
     uplinks: { uplinks: ['wan0', 'wan1'] },
     license: { customer: 'cust_self', maxNodes: 1_000, maxServices: 2_000 },
-  });
-  t.has(await planIn(worldOf({ customer: 'acme' }, undefined, undefined)), {
-    tls: null,
-    closed: false,
-    transport: undefined,
-    uplinks: undefined,
-    license: { maxNodes: 10, maxServices: 100 },
   });
   t.has((await unattended({ 'max-nodes': '40' })).license, { maxNodes: 40, maxServices: 2_000 });
 });
@@ -96,7 +88,6 @@ t.test('flags that contradict each other are refused', async (t) => {
 t.test('a missing or wrong flag is named', async (t) => {
   const lines = [];
   for (const flags of [
-    {},
     { 'license-file': '/nowhere' },
     { customer: 'a b' },
     ...[
@@ -108,7 +99,7 @@ t.test('a missing or wrong flag is named', async (t) => {
       { 'license-file': 'x' },
     ].map((one) => ({ customer: 'acme', ...one })),
   ]) {
-    const refusal = await planIn(worldOf(flags, undefined, undefined)).catch((error) => error);
+    const refusal = await unattended(flags).catch((error) => error);
     t.equal(refusal.exit, EXIT.usage, JSON.stringify(flags));
     lines.push(`${JSON.stringify(flags)}\n  ${refusal.message}\n`);
   }

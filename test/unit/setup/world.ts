@@ -9,7 +9,7 @@ export type Flags = Readonly<Record<string, unknown>>;
 /** A bare host with two uplinks and a LAN, whose files are in `directory`. */
 export const worldIn =
   (directory: string) =>
-  (flags: Flags, asker: Asker | undefined, chooser: Asker | undefined): World => ({
+  (flags: Flags, asker: Asker | undefined, chooser: Asker): World => ({
     input: createInput('setup', SETUP.commands[0]?.flags ?? [], [], flags),
     asker,
     chooser,
