@@ -37,9 +37,16 @@ export async function askConfiguration(client: Client): ReturnType<NonNullable<O
       entryAddress: addresses.get(service.source_peer_id),
     }));
   });
+  const gateways = peers.filter(
+    ({ site_id, state }) => site_id && site_id === self?.site_id && state !== 'left' && state !== 'removed',
+  );
   return {
     name: self?.name,
     appliesForwardRules: self?.forward_rules === 'apply',
+    // The two gateways of a site must reach each other while their hub is away.
+    onlyDials:
+      self?.role === 'limited' &&
+      gateways.length < 2,
     siteNetworks: self?.site_id === undefined ? undefined : (self.client_networks ?? []),
     routes,
   };

@@ -271,7 +271,7 @@ export const SETUP_FLAGS = [
     name: 'open-firewall',
     type: 'boolean',
     summary:
-      "Allow Arctic's ports and traffic in ufw, firewalld or Docker. For ufw and firewalld, this also sets '--forward-rules apply'. To decline without being asked, use --no-open-firewall.",
+      "Allow Arctic's traffic in ufw, firewalld or Docker, and its ports unless this host is a limited member. For ufw and firewalld, this also sets '--forward-rules apply'. To decline without being asked, use --no-open-firewall.",
   },
   {
     name: 'open-firewall-for',

@@ -36,6 +36,8 @@ export interface SurveyOptions {
 export interface Configuration {
   readonly name?: string | undefined;
   readonly appliesForwardRules?: boolean;
+  /** This host dials its peers, and needs no open port. */
+  readonly onlyDials?: boolean;
   /** Only for the gateway of a site. */
   readonly siteNetworks?: readonly string[] | undefined;
   readonly routes: readonly (CarriedRoute & { readonly entryAddress?: string | undefined })[];
@@ -152,7 +154,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
       ...crossingsOf(routes, lans, parent).filter(({ route }) => route.side === 'exit'),
     ];
     return {
-      kernel: { closedInputs: closedInputs(host, ports, peers), obstacles },
+      kernel: { closedInputs: configuration?.onlyDials ? [] : closedInputs(host, ports, peers), obstacles },
       stopsClients,
       undecidedLans: openings.undecided,
       bypassedRules: applies ? [] : skippedRules(host, skipping),
