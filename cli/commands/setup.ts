@@ -37,7 +37,7 @@ import {
 import { canSelfSign } from '../setup/certificate.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
 import { finish, rootKeyNotice } from '../setup/ending.ts';
-import { checkFirewallFlags, openFirewall, withFirewall } from '../setup/firewall.ts';
+import { checkFirewallFlags, findIsolatedLans, openFirewall, withFirewall } from '../setup/firewall.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { chooseForwardRules } from '../setup/forward-rules.ts';
 import { checkHost } from '../setup/host-check.ts';
@@ -112,6 +112,7 @@ async function lookAround(context: Context, input: Input): Promise<World> {
     running,
     canSelfSign: canSelfSign(),
     standing: await (running ? standingOf(probe) : standingInLog(settings.dataDir)),
+    isolatedLans: (networks, parent) => findIsolatedLans(settings, parent, networks),
     meet(target, again) {
       const key = `${target.secret}@${target.address}`;
       const meeting =

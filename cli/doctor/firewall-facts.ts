@@ -44,9 +44,7 @@ export async function askConfiguration(client: Client): ReturnType<NonNullable<O
     name: self?.name,
     appliesForwardRules: self?.forward_rules === 'apply',
     // The two gateways of a site must reach each other while their hub is away.
-    onlyDials:
-      self?.role === 'limited' &&
-      gateways.length < 2,
+    onlyDials: self?.role === 'limited' && gateways.length < 2,
     siteNetworks: self?.site_id === undefined ? undefined : (self.client_networks ?? []),
     routes,
   };
@@ -65,6 +63,7 @@ export async function firewallFacts(
       gaps: unchecked,
       stopsClients: _stops,
       undecidedLans: _lans,
+      isolatedLans: _isolated,
       ...found
     } = await inspectFirewall({
       ports,

@@ -7,8 +7,10 @@ import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import type { Plan, Work } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
-import { peersOf } from './carry-out.ts';
+import { peersOf, readSites } from './carry-out.ts';
+import { networksIn } from './checks.ts';
 import { tryToApply } from './forward-rules.ts';
+import { likelyOffice } from './lans.ts';
 import { diagnose } from './outcome.ts';
 import { runProgram, systemdRuns } from './systemd.ts';
 import type { Outcome } from './verdict.ts';
@@ -29,11 +31,17 @@ export function checkFirewallFlags({ input, interfaces }: World): void {
     );
 }
 
+const portsOf = ({ apiPort, tproxyPort, tunnelPort }: World['settings']) => ({
+  api: apiPort,
+  carrier: tproxyPort,
+  tunnel: tunnelPort,
+});
+
 /** Undefined if the firewall cannot be read. That does not stop setup, and `doctor` reports it. */
 async function survey({ settings }: World, plan: Plan, client: Client, chosenLans?: readonly string[]) {
   const others = (await peersOf(client)).filter(({ is_local }) => !is_local);
   return inspectFirewall({
-    ports: { api: settings.apiPort, carrier: settings.tproxyPort, tunnel: settings.tunnelPort },
+    ports: portsOf(settings),
     parentInterface: plan.parent,
     peers: [...ipAddresses(others).values()],
     chosenLans,
@@ -58,20 +66,33 @@ function remedyIn({ kernel }: Survey) {
   };
 }
 
+/** Needs no agent, so setup can ask about guests before it changes anything. */
+export async function findIsolatedLans(
+  settings: World['settings'],
+  parentInterface: string,
+  siteNetworks: readonly string[],
+): Promise<readonly string[]> {
+  const found = await inspectFirewall({
+    ports: portsOf(settings),
+    parentInterface,
+    configuration: async () => ({ appliesForwardRules: true, siteNetworks, routes: [] }),
+  }).catch(() => undefined);
+  return found && remedyIn(found).forwards ? found.isolatedLans : [];
+}
+
+/** For a host without a site. A gateway opens the LANs of its site. */
 async function askLans(asker: Asker, names: readonly string[]): Promise<readonly string[]> {
-  const chosen: string[] = [];
-  for (const name of names) {
-    const isChosen = await asker.confirm({
-      flag: 'open-firewall-for',
-      message: printable(`Connect the hosts on ${name} with the other sites?`),
-      ...(name === names[0] && {
-        help: "The firewall keeps this host's LANs from each other. Leave out those for guests.",
-      }),
-      fallback: false,
-    });
-    if (isChosen) chosen.push(name);
-  }
-  return chosen;
+  const answer = await asker.text({
+    flag: 'open-firewall-for',
+    message: 'LANs that may use the tunnels',
+    help: printable(`The firewall keeps ${names.join(', ')} from each other. Leave out those for guests.`),
+    fallback: likelyOffice(names),
+    check: (text) =>
+      networksIn(text).every((name) => names.includes(name))
+        ? undefined
+        : 'Enter some of these interfaces, with commas between them.',
+  });
+  return networksIn(answer);
 }
 
 /** Gives the commands that it has run. */
@@ -87,15 +108,24 @@ export async function openFirewall(
   const flagged = input.list('open-firewall-for');
   const given = input.toggle('open-firewall') ?? (flagged && true);
   if (!(given ?? world.asker)) return [];
-  const first = await survey(world, plan, client, flagged);
+  // The operator has chosen the networks of a new site, and the survey considers no other LAN of a gateway.
+  const isNewSite = !world.standing?.site && (plan.site?.kind === 'hub' || plan.site?.kind === 'branch');
+  const chosen = flagged ?? (isNewSite ? world.interfaces.map((one) => one.name) : undefined);
+  const first = await survey(world, plan, client, chosen);
   if (first === undefined) return [];
   const { name, commands, forwards, needsApply } = remedyIn(first);
   const applies = needsApply && input.text('forward-rules') !== 'skip';
   if (commands.length === 0 && !applies) return [];
 
+  const { own } = await readSites(client);
   const agreed = await withWayBack(world.asker, async (asker) => {
     const isUndecided = forwards && first.undecidedLans.length > 0;
-    const lans = isUndecided ? asker && (await askLans(asker, first.undecidedLans)) : undefined;
+    const lans =
+      isUndecided && asker
+        ? own
+          ? first.undecidedLans
+          : await askLans(asker, first.undecidedLans)
+        : undefined;
     const found = lans ? await survey(world, plan, client, lans) : first;
     if (found === undefined || (isUndecided && found.undecidedLans.length > 0)) {
       note(

@@ -41,6 +41,16 @@ const networksWith = (interfaces: readonly HostInterface[], ...roles: Role[]): r
 export const lansOf = (world: World, plan: Choices): readonly string[] =>
   networksWith(rolesIn(world, plan), 'lan', 'shared');
 
+/** The interfaces that setup would connect, each with its networks. */
+export const lanInterfacesOf = (world: World, plan: Choices) =>
+  rolesIn(world, plan)
+    .map((one) => ({ name: one.name, networks: networksWith([one], 'lan', 'shared') }))
+    .filter(({ networks }) => networks.length > 0);
+
+/** Setup proposes only one of several LANs that a firewall keeps apart. A missing LAN is noticed, and a connected guest LAN is not. */
+export const likelyOffice = (names: readonly string[]): string | undefined =>
+  names.find((name) => !/guest|visitor|public|iot|dmz|wifi|^wl/i.test(name)) ?? names[0];
+
 /** The LANs that the operator has left out of a new site. The other family of a connected LAN is more likely an oversight. */
 export function localLansOf(world: World, plan: Plan): readonly string[] {
   const { site } = plan;

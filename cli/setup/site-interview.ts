@@ -11,7 +11,7 @@ import { printable } from '../output/terminal.ts';
 import type { Answers, Plan, SitePlan, Terms } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, networksIn } from './checks.ts';
-import { doubtOf, lansOf } from './lans.ts';
+import { doubtOf, lanInterfacesOf, lansOf, likelyOffice } from './lans.ts';
 import {
   canonical,
   grantCommand,
@@ -70,13 +70,13 @@ export async function askSiteNetworks(
   asker: Asker,
   terms: Terms,
   proposed: readonly string[],
-  doubt?: string,
+  reason?: string,
 ): Promise<readonly string[]> {
   const answer = await asker.text({
     flag: 'networks',
     message: 'Networks of this site',
     help: sentences(
-      doubt ?? (proposed.length === 0 && 'Setup has no LAN to propose.'),
+      reason ?? (proposed.length === 0 && 'Setup has no LAN to propose.'),
       'List the networks that the other sites may reach, with commas between them. Include those behind other routers. A LAN that you leave out, such as a guest network, stays local.',
       terms.isHub && `If this host only connects the branches, enter '${NONE}'.`,
     ),
@@ -90,10 +90,41 @@ export async function askSiteNetworks(
   return answer === NONE ? [] : canonical(networksIn(answer));
 }
 
+/** The LANs without those for guests. The firewall shows which ones may have guests, unless it keeps all of them apart. */
+async function withoutGuests(world: World, plan: Plan, terms: Terms): Promise<readonly string[]> {
+  const [lans, interfaces] = [lansOf(world, plan), lanInterfacesOf(world, plan)];
+  const isolated = interfaces.length > 1 ? await world.isolatedLans(lans, plan.parent) : [];
+  if (isolated.length === 0) return lans;
+  const trusted = interfaces.filter(({ name }) => !isolated.includes(name));
+  const usable = interfaces.filter(({ networks }) => !networks.every((cidr) => networkFault(terms, cidr)));
+  const office = likelyOffice(usable.map(({ name }) => name));
+  const proposed = (trusted.length > 0 ? trusted : usable.filter(({ name }) => name === office)).flatMap(
+    ({ networks }) => networks,
+  );
+  const all = interfaces.map(({ name, networks }) => `${networks.join(', ')} on ${name}`).join('; ');
+  const text = `The firewall keeps this host's LANs apart, so some may be for guests: ${all}.`;
+  const allowed = proposed.filter((cidr) => !networkFault(terms, cidr));
+  // The caller resolves a conflict with another site.
+  if (allowed.length === 0) return trusted.length > 0 ? proposed : lans;
+  if (world.asker) return askSiteNetworks(world, world.asker, terms, allowed, text);
+  if (trusted.length > 0) return proposed;
+  throw usageFailure(
+    sentences(
+      'cannot tell which networks belong to this site.',
+      text,
+      terms.sites && unchangedText(world),
+      "Name the site's networks with --networks, or its interfaces with --open-firewall-for.",
+    ),
+  );
+}
+
 /** The LANs of this host. If an interface may be a LAN or an uplink, the operator decides. */
 async function findLans(world: World, plan: Plan, terms: Terms): Promise<readonly string[]> {
+  const opened = world.input.list('open-firewall-for');
+  const named = lanInterfacesOf(world, plan).filter(({ name }) => opened?.includes(name));
+  if (named.length > 0 && named.length === opened?.length) return named.flatMap(({ networks }) => networks);
   const doubt = doubtOf(world, plan);
-  if (doubt === undefined) return lansOf(world, plan);
+  if (doubt === undefined) return withoutGuests(world, plan, terms);
   if (world.asker) return askSiteNetworks(world, world.asker, terms, [], doubt.text);
   const allowed = doubt.networks.filter((cidr) => !networkFault(terms, cidr));
   throw usageFailure(
@@ -333,6 +364,21 @@ async function planJoining(
   return planBranch(world, plan, terms, saved?.kind === 'branch' ? saved : undefined);
 }
 
+/** A LAN that is left out of --open-firewall-for must not become a network of the site. */
+function refuseClosedLan(world: World, plan: Plan, site: SitePlan): void {
+  const opened = world.input.list('open-firewall-for');
+  const closed = lanInterfacesOf(world, plan).find(
+    ({ name, networks }) =>
+      opened?.includes(name) === false &&
+      networks.some((cidr) => site.networks.some((one) => overlaps(one, cidr))),
+  );
+  if (closed !== undefined)
+    refuseFlag(
+      'open-firewall-for',
+      `the site's networks include ${closed.networks.join(', ')} on ${closed.name}. Add that interface, or leave its networks out of the site.`,
+    );
+}
+
 /** By the flags, else by an interrupted setup, else by the host's LANs. Undefined: this run connects no site. */
 export async function findSite(
   world: World,
@@ -363,6 +409,7 @@ export async function findSite(
       );
   }
   if (site === undefined || site.kind === 'one-way') return site;
+  if (own === undefined) refuseClosedLan(world, plan, site);
   const misfit = serviceFlag(world);
   if (misfit !== undefined)
     refuseFlag(

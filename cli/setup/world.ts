@@ -30,6 +30,8 @@ export interface World {
   readonly canSelfSign: boolean;
   /** Undefined: this host is to be bootstrapped. */
   readonly standing: Standing | undefined;
+  /** The interfaces of these networks that a firewall keeps from the others, as it does with guests. None if setup need not open it. */
+  readonly isolatedLans: (networks: readonly string[], parent: string) => Promise<readonly string[]>;
   /** Repeats its last result for a target, unless `again` is set. */
   readonly meet: (target: Target, again?: boolean) => Promise<Meeting>;
 }

@@ -4,7 +4,7 @@ export const SETUP_FLAGS = [
   {
     name: 'unattended',
     type: 'boolean',
-    summary: 'Run without prompts, and accept the wizard\'s defaults. --yes does the same.',
+    summary: "Run without prompts, and accept the wizard's defaults. --yes does the same.",
   },
   {
     name: 'connect-sites',
@@ -75,15 +75,13 @@ export const SETUP_FLAGS = [
     name: 'max-nodes',
     type: 'integer',
     value: 'N',
-    summary:
-      'Maximum number of peers that the new license allows. The default is 1000.',
+    summary: 'Maximum number of peers that the new license allows. The default is 1000.',
   },
   {
     name: 'max-services',
     type: 'integer',
     value: 'N',
-    summary:
-      'Maximum number of services that the new license allows. The default is 2000.',
+    summary: 'Maximum number of services that the new license allows. The default is 2000.',
   },
   {
     name: 'advertise-address',
@@ -219,8 +217,7 @@ export const SETUP_FLAGS = [
     type: 'text',
     value: 'TYPE',
     choices: ['tcp', 'kcp', 'auto'],
-    summary:
-      "Transport of the new service. The default is 'auto'.",
+    summary: "Transport of the new service. The default is 'auto'.",
   },
   {
     name: 'on-failure',
@@ -277,8 +274,7 @@ export const SETUP_FLAGS = [
     name: 'open-firewall-for',
     type: 'list',
     value: 'INTERFACE,...',
-    summary:
-      'Like --open-firewall, but only for these LAN interfaces. Needed if the firewall keeps the LANs from each other.',
+    summary: 'Like --open-firewall, but only for these LAN interfaces. A new site gets only their networks.',
   },
   {
     name: 'line-test',

@@ -13,7 +13,9 @@ export interface Opening {
 
 export interface Openings {
   readonly open: readonly Opening[];
-  /** The firewall keeps these LANs from each other, so only the operator knows which one has guests. */
+  /** The LANs that stay closed. */
+  readonly closed: readonly string[];
+  /** All LANs if the firewall keeps them from each other, because only the operator knows which one has guests. */
   readonly undecided: readonly string[];
 }
 
@@ -45,13 +47,15 @@ export function openingsOf(
       direction === 'inward' && lansOn(link.name).length === 0 ? [[link.name, { link, cidrs: [] }]] : [],
     ),
   );
-  const undecided = trusted.length === 0 ? links.map(({ name }) => name) : [];
+  const closed = links.filter((link) => !trusted.includes(link)).map(({ name }) => name);
+  const undecided = trusted.length === 0 ? closed : [];
   return {
     open: [
       ...trusted.map((link) => ({ link, cidrs: lansOn(link.name).map(({ cidr }) => cidr) })),
       ...(undecided.length > 0 ? [PLACEHOLDER] : []),
       ...servers.values(),
     ],
+    closed,
     undecided,
   };
 }

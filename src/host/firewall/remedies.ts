@@ -124,8 +124,8 @@ export function forwardLan(
     return [
       asRoot(`${text} Give it the ${program} rules of the other LANs; see firewalls.md in the manual.`),
     ];
-  return forwardTunnels(host, refusal, program, { open: [lan], undecided: [] }).map((one, index) =>
-    index === 0 ? { ...one, text } : one,
+  return forwardTunnels(host, refusal, program, { open: [lan], closed: [], undecided: [] }).map(
+    (one, index) => (index === 0 ? { ...one, text } : one),
   );
 }
 

@@ -52,6 +52,8 @@ export interface Survey
   readonly stopsClients: boolean;
   /** The remedies have a placeholder for these interfaces. */
   readonly undecidedLans: readonly string[];
+  /** The remedies leave these interfaces closed. */
+  readonly isolatedLans: readonly string[];
   /** Parts that were not checked. */
   readonly gaps: readonly string[];
 }
@@ -157,6 +159,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
       kernel: { closedInputs: configuration?.onlyDials ? [] : closedInputs(host, ports, peers), obstacles },
       stopsClients,
       undecidedLans: openings.undecided,
+      isolatedLans: openings.closed,
       bypassedRules: applies ? [] : skippedRules(host, skipping),
       closedLans: applies && siteNetworks && obstacles.length === 0 ? closedLans(host, lans, crossings) : [],
       offloadingRules: offloadingRules(host),

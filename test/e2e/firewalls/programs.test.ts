@@ -55,14 +55,13 @@ t.test('ufw and firewalld', { timeout: 600_000 }, async (t) => {
   const branch = `arctic setup --unattended --no-unit --join ${token} --open-firewall`;
   t.match(
     await sh('paris', branch, false),
-    { code: 6, stdout: /--open-firewall-for/ },
+    { code: 2, stderr: /--open-firewall-for/ },
     'which LAN has guests?',
   );
-  const person = type('paris', 'arctic setup --no-unit');
+  const person = type('paris', `arctic setup --no-unit --join ${token}`);
   t.teardown(() => person.end());
+  await person.answer(/Networks of this site/);
   await person.accept(SUMMARY, /^Go ahead/);
-  await person.answer(/hosts on lan0 with the other sites\?/, 'y');
-  await person.answer(/hosts on guest0 with the other sites\?/);
   await person.answer(/Run these commands\?/);
   t.equal(await person.leaves(120_000), 0, 'the wizard opens ufw', { screen: person.screen() });
 
@@ -91,13 +90,15 @@ t.test('ufw and firewalld', { timeout: 600_000 }, async (t) => {
     [undefined, undefined],
     'the guest stays out',
   );
+  t.not((await sh('guest', `ping -c 1 -W 2 ${AT_HQ}`, false)).code, 0, 'although ufw forwards every ping');
+  t.notMatch((await sh('paris', 'ufw status')).stdout, /8080|61000|51840/, 'a branch opens no port');
   for (const host of ['hq', 'paris']) {
     const findings: Finding[] = JSON.parse((await sh(host, 'arctic doctor --json', false)).stdout).findings;
     t.strictSame(
       findings
         .filter(({ code }) => /^(host-f|traffic-)/.test(code))
         .map(({ code, subject }) => `${code} ${subject}`),
-      host === 'paris' ? ['host-firewall-closes-lan guest0'] : [],
+      [],
       `doctor on ${host}`,
     );
   }

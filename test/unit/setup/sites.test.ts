@@ -196,6 +196,31 @@ t.test('the next run has the choices of one that failed', async (t) => {
   );
 });
 
+t.test('a LAN that the firewall keeps apart joins the site only by choice', async (t) => {
+  const [GUESTS, TILLS] = ['10.2.9.0/24', '10.2.5.0/24'];
+  const shop = (...isolated: string[]): Partial<World> => ({
+    ...invited(),
+    interfaces: [
+      { name: 'wan0', addresses: ['198.51.100.5/24'], defaultRoutes: { ipv4: 'main' } },
+      { name: 'guest0', addresses: ['10.2.9.1/24'] },
+      { name: 'lan0', addresses: ['10.2.0.1/24'] },
+      { name: 'tills', addresses: ['10.2.5.1/24'] },
+    ] as World['interfaces'],
+    isolatedLans: async () => isolated,
+  });
+  const apart = shop('guest0', 'lan0', 'tills');
+  t.strictSame((await attended(apart)).plan?.site?.networks, [OWN], 'Enter alone');
+  t.strictSame((await attended(apart, [`${OWN},${TILLS}`])).plan?.site?.networks, [OWN, TILLS]);
+  await t.rejects(unattended(apart), /10\.2\.9\.0\/24 on guest0.*invitation is still valid.*--networks/);
+  t.strictSame((await unattended(apart, { 'open-firewall-for': 'tills' })).site?.networks, [TILLS]);
+  await t.rejects(
+    unattended(apart, { 'open-firewall-for': 'lan0', networks: `${OWN},${GUESTS}` }),
+    /--open-firewall-for: the site's networks include 10\.2\.9\.0\/24 on guest0/,
+  );
+  t.strictSame((await unattended(shop('guest0'))).site?.networks, [OWN, TILLS]);
+  t.strictSame((await unattended(shop())).site?.networks, [GUESTS, OWN, TILLS], 'no firewall');
+});
+
 /** It stands beside the office's router, and has an address in a voice VLAN. */
 const BESIDE: Partial<World> = {
   lines: ['eth0'],

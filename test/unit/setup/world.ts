@@ -28,5 +28,6 @@ export const worldIn =
     running: false,
     canSelfSign: true,
     standing: undefined,
+    isolatedLans: async () => [],
     meet: async () => ({}),
   });
