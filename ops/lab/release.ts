@@ -4,10 +4,9 @@ import { join } from 'node:path';
 import { cached } from './cache.ts';
 import { ROOT } from './lab.ts';
 
-export const FIRST_RELEASE = '1.4.0';
 export const LAST_RELEASE = '1.11.0';
 export const RELEASES = [
-  FIRST_RELEASE,
+  '1.4.0',
   '1.5.0',
   '1.6.0',
   '1.7.0',
@@ -18,16 +17,11 @@ export const RELEASES = [
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
-/** For tests of a feature that came with 1.6. */
-export const RELEASES_BEFORE_1_6: readonly Release[] = ['1.4.0', '1.5.0'];
-/** For tests of a feature that came with 1.7. */
-export const RELEASES_BEFORE_1_7: readonly Release[] = [...RELEASES_BEFORE_1_6, '1.6.0'];
-/** For tests of a feature that came with 1.8. */
-export const RELEASES_BEFORE_1_8: readonly Release[] = [...RELEASES_BEFORE_1_7, '1.7.0'];
+/** Their audit exports have no witnesses. */
+export const RELEASES_BEFORE_1_8: readonly Release[] = ['1.4.0', '1.5.0', '1.6.0', '1.7.0'];
 
-/** A feature is tested beside the newest of these releases, and with ARCTIC_LONG=1 beside each of them. */
-export const releasesToTest = (releases: readonly Release[] = RELEASES): readonly Release[] =>
-  process.env['ARCTIC_LONG'] === '1' ? releases : releases.slice(-1);
+/** The releases that can share a cluster with this version. */
+export const releasesToTest = (): readonly Release[] => [LAST_RELEASE];
 
 const COMMITS: Readonly<Record<Release, string>> = {
   '1.4.0': 'df70af98e2102fbce885d0c706b2249890bc505c',

@@ -16,10 +16,9 @@ export const GATE_LIST: readonly string[] = [
     'npm.long',
     'arm64.long',
   ),
-  // The features beside the last release, and the main job beside the first.
+  // The features beside the last release.
   ...files(
     'e2e/release',
-    'first-release.long',
     'admission.long',
     'backup.long',
     'certificate.long',
@@ -28,13 +27,9 @@ export const GATE_LIST: readonly string[] = [
     'large-writes.long',
     'own-address.long',
     'plain-http.long',
-    'rules.long',
     'second-paths.long',
-    'sites.long',
-    'sparse.long',
     'tunnel-line.long',
     'tunnel-threads.long',
-    'uplinks-downgrade.long',
   ),
   ...files('e2e/manual', 'files.long', 'sites.long'),
   ...files('e2e/cluster', 'every-step.long'),

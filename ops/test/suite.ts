@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
-import { FIRST_RELEASE, LAST_RELEASE, RELEASES } from '../lab/release.ts';
+import { LAST_RELEASE, RELEASES } from '../lab/release.ts';
 import { storedCases } from './cases.ts';
 import { CHECKS } from './checks.ts';
 import { GATE_LIST } from './gate-list.ts';
@@ -20,7 +20,7 @@ export const RUNNER_SETTINGS: NodeJS.ProcessEnv = { ARCTIC_LAB_RUNTIME: 'dist' }
 export const BUILDS = {
   quick: undefined,
   slow: [LAST_RELEASE],
-  gate: [FIRST_RELEASE, '1.9.0', LAST_RELEASE, 'x64', 'arm64'],
+  gate: [LAST_RELEASE, 'x64', 'arm64'],
   long: [...RELEASES, 'x64', 'arm64'],
 } as const;
 
@@ -55,7 +55,7 @@ export function soakSuite(sources: Sources): string[] {
   const grows = (file: string): boolean =>
     sources
       .loadedBy([file])
-      .some((one) => one.startsWith('test/') && /ARCTIC_LONG|releasesToTest\(/.test(sources.codeOf(one)));
+      .some((one) => one.startsWith('test/') && /ARCTIC_LONG/.test(sources.codeOf(one)));
   return [
     ...files.filter((file) => ['release', 'long'].includes(tierOf(file))),
     ...files.filter(grows).map((file) => resultName(file, AT_FULL_SIZE)),

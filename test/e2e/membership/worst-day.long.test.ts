@@ -12,7 +12,7 @@ import { serveSourceEcho } from '../scenes/source-echo.ts';
 const REASON = 'wrong snapshot on Monday';
 
 t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
-  const released = await releaseCommand('1.7.0');
+  const released = await releaseCommand('1.11.0');
   const cluster = await createCluster({
     agents: ['entry', 'exit', 'shop'],
     lines: { entry: 'cgnat', shop: 'cgnat' },

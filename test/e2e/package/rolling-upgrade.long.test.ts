@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { requirePrograms } from '../../../ops/lab/packages.ts';
-import { RELEASES, RELEASES_BEFORE_1_6, releasesToTest } from '../../../ops/lab/release.ts';
+import { releasesToTest } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { cloneBinaries, packRelease, variantOf } from './releases.ts';
 import { agentPid, agentVersion, createSite } from './site.ts';
 
 const PAGE = readFileSync(join(ROOT, 'ops/docs/upgrading.md'), 'utf8');
 
-for (const release of releasesToTest(RELEASES.filter((one) => !RELEASES_BEFORE_1_6.includes(one))))
+for (const release of releasesToTest())
   t.test(`a rolling upgrade from ${release}`, { timeout: 1_800_000 }, async (t) => {
     requirePrograms({ ssh: 'openssh-client' });
     const site = await createSite(t, {}, cloneBinaries(), ['openssh-server']);

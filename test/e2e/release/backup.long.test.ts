@@ -3,10 +3,10 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES, RELEASES_BEFORE_1_8, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { createTlsSite } from '../scenes/tls-site.ts';
 
-for (const release of releasesToTest(RELEASES.filter((one) => !RELEASES_BEFORE_1_8.includes(one))))
+for (const release of releasesToTest())
   t.test(`${release}: a backup with a certificate`, { timeout: 600_000 }, async (t) => {
     const [released, current] = [await releaseCommand(release), arcticCommand()];
     const { lab, start, certificateOf } = await createTlsSite(t);

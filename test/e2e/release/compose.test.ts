@@ -32,39 +32,3 @@ for (const release of releasesToTest())
         }
     },
   );
-
-t.test(
-  'an agent of 1.10 takes a plan with sites, and then matches the file',
-  { timeout: 600_000 },
-  async (t) => {
-    const { lab, programs, current, released, agree } = await createMixedCluster(t, '1.10.0', 'exit');
-    const file = join(lab.directory, 'cluster.yaml');
-    const peers = [current, released].map(({ agent }) => ({ name: agent.host.name, address: agent.address }));
-    const { agent, token } = released;
-    const compose = (program: readonly string[], ...words: string[]) =>
-      lab.exec(
-        agent.host.name,
-        [...program, 'compose', ...words, file, '--url', agent.url, '--token', token],
-        {
-          check: false,
-          timeout: 120_000,
-        },
-      );
-    for (const hub of ['exit', 'entry']) {
-      const sites = peers.map(({ name }, at) => ({
-        name,
-        hub: name === hub,
-        networks: [`172.20.${at}.0/24`],
-      }));
-      writeFileSync(file, JSON.stringify({ version: 'v1', peers, sites }));
-      await agree();
-      t.match(await compose(programs.current, 'apply', '--yes'), { code: 0 });
-      for (const [name, program] of Object.entries(programs))
-        t.match(
-          await compose(program, 'diff', '--prune'),
-          { code: 0 },
-          `the ${name} CLI, with the hub ${hub}`,
-        );
-    }
-  },
-);

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Test } from 'tap';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES_BEFORE_1_8, type Release } from '../../../ops/lab/release.ts';
+import type { Release } from '../../../ops/lab/release.ts';
 import { readVersion } from '../../../src/version.ts';
 import { callerOf, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
@@ -47,10 +47,7 @@ export async function mainJobBeside(t: Test, release: Release, role: Role): Prom
   }
 
   t.ok(await isCarried('tcp'), 'TCP flows');
-  t.equal(
-    (await get(current, `/v1/peers/${released.identity.peer_id}`)).key_exchange,
-    RELEASES_BEFORE_1_8.includes(release) ? 'X25519' : 'X25519+ML-KEM-768',
-  );
+  t.equal((await get(current, `/v1/peers/${released.identity.peer_id}`)).key_exchange, 'X25519+ML-KEM-768');
   t.ok(await isCarried('udp'), 'UDP flows');
   await callerOf(current)('PUT', path, { transport_type: 'kcp' });
   await eventually(

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { operatorEnvironment } from '../../../ops/lab/agent.ts';
-import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { createTlsSite } from '../scenes/tls-site.ts';
 
@@ -42,7 +42,7 @@ for (const release of releasesToTest())
     t.notMatch(configOf('server'), 'http://');
     const status = release === '1.4.0' ? 'cluster status' : 'status';
     // From 1.6.0 on, the command line has noted that the cluster speaks TLS, and tries no plain HTTP.
-    const stderr = RELEASES_BEFORE_1_6.includes(release) ? /speaks TLS now/ : /^$/;
+    const stderr = /^$/;
     t.match(await old('server', `${status} --url http://${far}`), { code: 0, stderr });
 
     await start('entry', { plain: true, program });

@@ -2,7 +2,7 @@ import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
-import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
+import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
@@ -30,8 +30,5 @@ for (const role of ['entry', 'exit'] as const)
         const metrics = await callerOf(member(index))('GET', '/metrics');
         t.match(metrics, /^arctic_tunnel_dropped_total\{.*reason="malformed"\} 0$/m);
         t.notMatch(metrics, /^arctic_tunnel_dropped_total\{.*reason="(forged|source)"\} [1-9]/m);
-        // An older peer does not report what arrives, so the sender cannot know the line's rate.
-        if (RELEASES_BEFORE_1_6.includes(release))
-          t.notMatch(metrics, /^arctic_tunnel_dropped_total\{.*reason="line"\} [1-9]/m);
       }
     });

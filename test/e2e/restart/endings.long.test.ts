@@ -1,7 +1,6 @@
 /** The gap without a handover: connections are reset, and no table stays. Also new connections in the gap. */
 import t from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { releaseCommand } from '../../../ops/lab/release.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { createSite } from './site.ts';
 
@@ -63,19 +62,6 @@ t.test(
     t.same(await site.tables('entry'), []);
   },
 );
-
-for (const [old, host] of [
-  ['entry', 'exit'],
-  ['exit', 'entry'],
-] as const)
-  t.test(`a restart beside an ${old} of 1.5.0`, { timeout: 900_000 }, async (t) => {
-    const released = await releaseCommand('1.5.0');
-    const site = await createSite(t, SERVICES, {
-      programOf: async ({ name }) => (name === old ? released : arcticCommand()),
-    });
-    await site.lab.restartAgent(host, () => site.allAreReset(t, 'before the next agent starts'));
-    t.notMatch((await site.tables(host)).join(), 'arctic_gap');
-  });
 
 t.test('new connections in the gap follow on_failure', { timeout: 300_000 }, async (t) => {
   const { lab } = await createSite(t, [

@@ -88,21 +88,8 @@ for (const threads of ['1', '4'])
   });
 
 for (const role of ['entry', 'exit'])
-  t.test(`1.7.0 as ${role} gets no parity`, { timeout: 600_000 }, async (t) => {
-    const released = await releaseCommand('1.7.0');
-    const { cluster, call } = await startSites(t, {
-      programOf: async ({ name }) => (name === role ? released : arcticCommand()),
-    });
-    const record = await call(160, 4, 10);
-    t.ok(record.lossPercent > 3 && record.lossPercent < 10, 'a call has the loss of the line', record);
-    const metrics = await callerOf(cluster.member(role === 'entry' ? 0 : 1))('GET', '/metrics');
-    t.match(metrics, /^arctic_tunnel_dropped_total\{.*reason="malformed"\} 0$/m);
-    t.match(metrics, /^arctic_tunnel_stray_datagrams_total\{reason="foreign"\} \d$/m);
-  });
-
-for (const role of ['entry', 'exit'])
-  t.test(`1.8.0 as ${role} exchanges parity with this version`, { timeout: 600_000 }, async (t) => {
-    const released = await releaseCommand('1.8.0');
+  t.test(`1.11.0 as ${role} exchanges parity with this version`, { timeout: 600_000 }, async (t) => {
+    const released = await releaseCommand('1.11.0');
     const { call } = await startSites(t, {
       programOf: async ({ name }) => (name === role ? released : arcticCommand()),
     });

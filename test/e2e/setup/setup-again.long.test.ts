@@ -34,7 +34,7 @@ async function wipe({ directory }: Host): Promise<void> {
 }
 
 t.test(
-  'Enter replaces a rebuilt exit and a rebuilt entry, beside a member of v1.6.0',
+  'Enter replaces a rebuilt exit and a rebuilt entry, beside a member of v1.11.0',
   { timeout: 900_000 },
   async (t) => {
     const { lab, entry, exit } = await bareHosts(t, undefined, {
@@ -42,7 +42,7 @@ t.test(
       agents: ['entry', 'exit', 'rome'],
     });
     const hosts = { entry, exit, rome: hostOf(t, lab, 'rome') };
-    const released = await releaseCommand('1.6.0');
+    const released = await releaseCommand('1.11.0');
     const run = async (name: keyof typeof hosts, line: string) =>
       lab.exec(name, [...(name === 'rome' ? released : arcticCommand()), ...line.split(' ')], {
         env: hosts[name].env,

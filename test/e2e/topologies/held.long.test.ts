@@ -1,7 +1,5 @@
 /** Held connections with TLS, changing lines, short NAT timeouts, one private address, and the releases. */
 import t from 'tap';
-import { arcticCommand } from '../../../ops/lab/agent.ts';
-import { RELEASES_BEFORE_1_6, releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
 import {
   answerer,
   answers,
@@ -163,34 +161,3 @@ t.test('a hub passes questions on to a member that it dials', async (t) => {
   );
   t.equal(await losses(sites, 'east', 'west'), 0);
 });
-
-for (const release of releasesToTest(RELEASES_BEFORE_1_6))
-  for (const old of ['hub', 'west'])
-    t.test(`${release} as ${old}: changes pass as before, and the release gets no CONNECT`, async (t) => {
-      const released = await releaseCommand(release);
-      const sites = await createSites(t, STAR, {
-        env,
-        programOf: async ({ name }) => (name === old ? released : arcticCommand()),
-      });
-      const device = `wan${sites.names.indexOf(old)}`;
-      const connects = await watch(
-        sites,
-        `${old === 'hub' ? 'oifname' : 'iifname'} ${device} ${beginning('CONNECT ')}`,
-      );
-      for (const site of sites.names) {
-        const name = `${site}-2`;
-        await within('the change is taken', () =>
-          sites.call(site, 'PUT', `/v1/peers/${sites.idOf(site)}`, { name }),
-        );
-        for (const by of sites.names)
-          await within(`${by} has ${name}`, async () => (await seen(sites, by, site)).name === name);
-      }
-      t.equal(await answerer(sites, 'east', 'hub'), sites.idOf('hub'));
-      await within(
-        'east gives up on west',
-        async () => (await seen(sites, 'east', 'west')).state === 'unreachable',
-      );
-      t.equal((await seen(sites, 'east', 'west')).reached_by, null);
-      if (old === 'west') await reaches(sites, 'hub', 'east', 'held');
-      t.equal(await connects(), 0);
-    });
