@@ -1,8 +1,11 @@
 /** The two rules for a cluster whose hosts run different releases. */
 import type { EventType } from './catalogue.ts';
 
+/** The handshake refuses an agent before this release, which would ignore access rules. */
+export const MIN_PEER_VERSION = '1.11.0';
+
 /** The first release that reads `NEW_EVENT_TYPES`. */
 export const GATED_VERSION = '2.0.0';
 
-/** The configuration events that 1.11 would store and ignore. No member writes one until all run `GATED_VERSION`. */
+/** The configuration events that `MIN_PEER_VERSION` would store and ignore. No member writes one until all run `GATED_VERSION`. */
 export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>(['network.released']);

@@ -40,7 +40,7 @@ function hello(): string {
       ...names,
       address: 'x:1',
       endpoints: [],
-      version: 'v1.8.0',
+      version: 'v1.11.0',
     },
   });
 }

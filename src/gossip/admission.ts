@@ -1,11 +1,12 @@
 import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { ArcticError } from '../../events/errors.ts';
-import { isOlder, supports } from '../../events/features.ts';
+import { isOlder } from '../../events/features.ts';
 import type { Ids } from '../../events/ids.ts';
 import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
+import { GATED_VERSION } from '../../events/release.ts';
 import { isConsent } from '../../events/roles/consent.ts';
-import { isLimited, usesRoles } from '../../projections/roles.ts';
+import { isLimited } from '../../projections/roles.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { decideAdmitOnTerms, vacated } from '../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../commands/contract.ts';
@@ -15,7 +16,7 @@ import { closingEvents, decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
-import { FAILURES, ignoresRoles, toError } from './failures.ts';
+import { FAILURES, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
 export interface AdmissionDeps {
@@ -115,10 +116,6 @@ export function createAdmission(
       const merges = candidate.merges && isFull;
       if (candidate.isGuest && !merges) refuseOtherPeers(deps.views, candidate, deps.localPeer);
       const voided = candidate.isGuest && isFull && !merges ? decideImportNothing(deps.views, candidate) : [];
-      if ((usesRoles(deps.views) || terms.reach) && !supports(candidate.version, 'roles'))
-        return toError(
-          ignoresRoles({ name: candidate.name ?? candidate.address, version: candidate.version }),
-        );
       const union = new Set<PeerId>([...candidate.members, candidate.peer_id]);
       for (const peer of vacated(deps.views, terms).peers.list())
         if (peer.membership === 'member') union.add(peer.id);
@@ -128,7 +125,7 @@ export function createAdmission(
       const admitted = { ...candidate, invited: invited || invitation !== undefined, consent };
       // Without the event, a member of 1.11 would admit every host that has the license.
       const closure =
-        candidate.isGuest && isOlder(candidate.version, '2.0.0') ? closingEvents(deps.views) : [];
+        candidate.isGuest && isOlder(candidate.version, GATED_VERSION) ? closingEvents(deps.views) : [];
       return [
         ...decideAdmitOnTerms(deps.views, admitted, terms, at).events,
         ...events,

@@ -7,6 +7,7 @@ import {
   type PeerReason,
   peerReason,
 } from '../../events/reasons/peer.ts';
+import { MIN_PEER_VERSION } from '../../events/release.ts';
 
 /** Why bytes did not reach a peer or no answer came back. */
 export type TransportFault =
@@ -41,7 +42,6 @@ export const FAILURES = {
   removedThere: failed('HANDSHAKE_FAILED', peerReason('removed_there')),
   remoteNotBootstrapped: failed('HANDSHAKE_FAILED', peerReason('not_bootstrapped')),
   otherIssuer: failed('HANDSHAKE_FAILED', peerReason('other_issuer')),
-  noInventory: failed('HANDSHAKE_FAILED', peerReason('no_inventory')),
   inventoryChanged: failed('CONFLICT', peerReason('inventory_changed')),
   joinUnfinished: failed('UNAVAILABLE', peerReason('join_unfinished'), true),
   protocol: failed('HANDSHAKE_FAILED', peerReason('protocol')),
@@ -58,19 +58,18 @@ export const FAILURES = {
   unavailable: failed('HANDSHAKE_FAILED', peerReason('not_ready'), true),
 } as const satisfies Readonly<Record<string, HandshakeFailure>>;
 
-export const ignoresLocks = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
+/** The version is not signed yet, so only its numbers reach a log. */
+export const tooOld = ({
+  name,
+  version,
+}: {
+  readonly name: string;
+  readonly version: string;
+}): HandshakeFailure =>
   failed(
     'HANDSHAKE_FAILED',
     otherReason(
-      `this cluster has locked services, but ${peer.name} runs ${peer.version}, which does not support locks; upgrade it, or admit it as a limited member`,
-    ),
-  );
-
-export const ignoresRoles = (peer: { readonly name: string; readonly version: string }): HandshakeFailure =>
-  failed(
-    'HANDSHAKE_FAILED',
-    otherReason(
-      `this cluster uses limited members, but ${peer.name} runs ${peer.version}, which does not support roles; upgrade it first`,
+      `${name} runs ${/^v?[\d.]+/.exec(version)?.[0] ?? 'an unknown version'}, and an agent before v${MIN_PEER_VERSION} cannot share a cluster with this one; run 'arctic agent upgrade' on ${name}`,
     ),
   );
 

@@ -50,7 +50,7 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
   hq.admit('paris', { identity: thief, endpoint: 'http://127.0.0.1:1' });
   const system = { kind: 'system', id: null, address: null } as const;
   const by = { actor: system, correlationId: 'cor_test' };
-  hq.log.append([{ type: 'peer.updated', entity: thief.peerId, data: { version: 'v1.8.0' } }], by);
+  hq.log.append([{ type: 'peer.updated', entity: thief.peerId, data: { version: 'v1.11.0' } }], by);
   await arctic('peers', 'update', 'paris', '--role', 'limited', '--reach', '10.2.0.0/16');
   await arctic('services', 'create', '--target-peer', 'paris', '--name', 'web');
   await arctic('routes', 'add', '--service', 'web', '--priority', '1', '--dest-cidr', '10.1.0.0/24');
@@ -95,7 +95,7 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
     {
       type: 'peer.updated',
       entity: thief.peerId,
-      data: { version: 'v1.8.0\u001b[2J\n', endpoints: ['http://[\u001b\u009b'] },
+      data: { version: 'v1.11.0\u001b[2J\n', endpoints: ['http://[\u001b\u009b'] },
     },
   ].map((fact) => ({ ...fact, version: 1, actor: system }));
   const ids = createIds({ clock: hq.clock, random });

@@ -14,7 +14,7 @@ import { limitOn, REACH, rolesScene } from './roles-scene.ts';
 import { holds } from './star.ts';
 import { type Node, SYSTEM_CONTEXT } from './world.ts';
 
-const VERSION = 'v1.9.0';
+const VERSION = 'v1.11.0';
 /** A host that has started or was restored compares its log first. */
 const CATCH_UP_MS = 45_000;
 

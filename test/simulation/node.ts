@@ -148,7 +148,7 @@ export class Node {
   constructor(world: Surroundings, index: number, options: NodeOptions) {
     this.#world = world;
     this.#name = options.name ?? `host-${index}`;
-    this.#version = options.version ?? 'v1.4.0';
+    this.#version = options.version ?? 'v1.11.0';
     this.index = index;
     this.address = `10.0.${index >> 8}.${index & 255}:8080`;
     this.signer =

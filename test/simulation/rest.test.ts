@@ -8,11 +8,11 @@ const HEARTBEAT = 5_000;
 const MINUTE = 60_000;
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 
-/** Two hosts at a random moment of their rest. `dialable`: whether the hub can dial the branch. Another `version` gets the real channel. */
-function pair(seed: number, { hubRests = true, dialable = true, version = 'v1.4.0' } = {}) {
-  const world = new World(seed, { light: version === 'v1.4.0' });
-  const hub = world.add({ heartbeat: HEARTBEAT, rests: hubRests, version });
-  const branch = world.add({ heartbeat: HEARTBEAT, rests: true, version });
+/** Two hosts at a random moment of their rest. `dialable`: whether the hub can dial the branch. Without `light` it has the real channel. */
+function pair(seed: number, { hubRests = true, dialable = true, light = true } = {}) {
+  const world = new World(seed, { light });
+  const hub = world.add({ heartbeat: HEARTBEAT, rests: hubRests });
+  const branch = world.add({ heartbeat: HEARTBEAT, rests: true });
   for (const node of [hub, branch]) {
     node.bootstrap();
     node.start();
@@ -50,26 +50,22 @@ t.test(
   },
 );
 
-t.test('an exchange without news is short from 1.10 on, and news still arrives', async (t) => {
-  function bytesAnExchange(version: string): number {
-    const { world, hub, branch, requestsIn, givenUp } = pair(1, { version });
-    const before = world.bytes;
-    const requests = requestsIn(10);
-    const bytes = (world.bytes - before) / requests;
-    hub.append({ type: 'agent.paused', entity: hub.peerId, data: { pause_ms: 5_000 } });
-    const { head } = hub.log;
-    requestsIn(0.5);
-    t.ok(branch.running.observed(hub.peerId).log_head >= head, `${version} tells its new position`);
-    t.same(givenUp(), []);
-    return bytes;
-  }
-  const [whole, short] = ['v1.9.0', 'v1.10.0'].map(bytesAnExchange);
-  t.ok(whole > 400 && short < 150, `${whole} and ${short} bytes`);
+t.test('an exchange without news is short, and news still arrives', async (t) => {
+  const { world, hub, branch, requestsIn, givenUp } = pair(1, { light: false });
+  const before = world.bytes;
+  const requests = requestsIn(10);
+  const bytes = (world.bytes - before) / requests;
+  t.ok(bytes < 150, `${bytes} bytes`);
+  hub.append({ type: 'agent.paused', entity: hub.peerId, data: { pause_ms: 5_000 } });
+  const { head } = hub.log;
+  requestsIn(0.5);
+  t.ok(branch.running.observed(hub.peerId).log_head >= head, 'it tells its new position');
+  t.same(givenUp(), []);
 });
 
 t.test('short heartbeats need no new session on a lossy line', async (t) => {
   for (const seed of SEEDS.slice(0, 3)) {
-    const { world, hub, branch, requestsIn } = pair(seed, { version: 'v1.10.0' });
+    const { world, hub, branch, requestsIn } = pair(seed, { light: false });
     const sessions = () => hub.running.sessions.forSending(branch.peerId)?.id;
     const before = sessions();
     world.path = { ...world.path, loss: 0.1 };

@@ -13,7 +13,10 @@ import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 export const REACH = ['10.2.0.0/16'];
 
 /** `isAlone`: `second` stays outside, so `hq` is the only full member. */
-export function rolesScene(seed: number, { isAlone = false, version: usual = 'v1.7.0', rests = false } = {}) {
+export function rolesScene(
+  seed: number,
+  { isAlone = false, version: usual = 'v1.11.0', rests = false } = {},
+) {
   const world = new World(seed);
   const { random } = world;
   const clock = world.time.clock(() => 0);

@@ -68,7 +68,7 @@ for (const seed of seeds('1-2'))
         items[Math.floor(world.random.fraction() * items.length)] as T;
       const other = join(host(), LIMITED);
       // Its bootstrap is dated before that of every other member. Every second one was full at first.
-      const thief = join(host('v1.7.0', -86_400_000), seed % 2 === 0 ? LIMITED : {});
+      const thief = join(host('v1.11.0', -86_400_000), seed % 2 === 0 ? LIMITED : {});
       setRole(hq, thief, LIMITED);
       const samples = samplesFor({ 1: keyOf(hq), 2: keyOf(second) });
       const honest = samples.filter(({ type }) =>
@@ -144,7 +144,7 @@ for (const seed of seeds('1-2'))
 
 t.test('a host that is hostile before it joins cannot limit the member that invites it', async (t) => {
   const { hq, second, host, join } = rolesScene(1);
-  const thief = host('v1.7.0', -86_400_000);
+  const thief = host('v1.11.0', -86_400_000);
   const consent = { public_key: keyOf(hq), signature: `${'A'.repeat(86)}==` };
   thief.append({ type: 'peer.limited', entity: hq.peerId, data: { last_seq: 0, reach: [], consent } });
   join(thief, LIMITED);
@@ -215,7 +215,7 @@ t.test('members store a bounded share of a limited member, and a full member ren
   const { world, hq, second, host, join, settle, setRole } = rolesScene(5);
   const thief = join(host(), LIMITED);
   const held = () => [hq, second].map(({ log }) => log.versionVector()[thief.peerId] ?? 0);
-  const move: AnyNewEvent = { type: 'peer.updated', entity: thief.peerId, data: { version: 'v1.7.1' } };
+  const move: AnyNewEvent = { type: 'peer.updated', entity: thief.peerId, data: { version: 'v1.11.1' } };
   while ((thief.log.versionVector()[thief.peerId] ?? 0) < LIMITED_EVENTS)
     thief.append(
       ...Array(Math.min(250, LIMITED_EVENTS - (thief.log.versionVector()[thief.peerId] ?? 0))).fill(move),
@@ -246,17 +246,19 @@ t.test('a limited member admits nobody, and its clock stops no full member', asy
   t.equal(hq.running.holdReason(), undefined);
 });
 
-t.test('roles need v1.7 on all members, and one full member', async (t) => {
-  const { world, hq, second, host, join, run, invite, settle, setRole } = rolesScene(7);
-  const old = join(host('v1.6.0'), {});
-  t.throws(() => setRole(hq, second, LIMITED), /peer host-2 runs v1.6.0/);
-  old.write('v1.7.0');
-  settle();
-  for (const node of [second, old]) setRole(hq, node, LIMITED);
+t.test('a cluster needs one full member', async (t) => {
+  const { hq, second, run, setRole } = rolesScene(7);
+  setRole(hq, second, LIMITED);
   t.throws(() => setRole(hq, hq, LIMITED), /last full member/);
   t.throws(() => run(hq, decideLeave), /last full member/);
-  t.match(world.tryJoin(host('v1.6.0'), hq.address, invite(hq, {})), { message: /does not support roles/ });
-  t.match(world.tryJoin(hq, host('v1.6.0').address), { message: /does not support roles/ });
+});
+
+t.test('the handshake refuses an agent before 1.11 by name, whichever side asks', async (t) => {
+  const { world, hq, host, invite } = rolesScene(7);
+  const message =
+    /host-\d runs v1\.10\.0, and an agent before v1\.11\.0 cannot .* run 'arctic agent upgrade' on host-\d/;
+  t.match(world.tryJoin(host('v1.10.0'), hq.address, invite(hq, {})), { message });
+  t.match(world.tryJoin(hq, host('v1.10.0').address), { message });
 });
 
 t.test('a limited host gets no name of a member, whatever its clock and its spelling', async (t) => {
@@ -264,7 +266,7 @@ t.test('a limited host gets no name of a member, whatever its clock and its spel
   const taken = hq.views.peers.get(hq.peerId)?.name ?? '';
   const names = () => second.views.peers.list().map(({ name }) => name);
   for (const name of [taken, taken.toUpperCase(), taken.replace('o', '\u043e'), 'system']) {
-    const thief = host('v1.7.0', 50_000, name);
+    const thief = host('v1.11.0', 50_000, name);
     join(thief, LIMITED);
     settle();
     t.match(second.views.peers.get(thief.peerId)?.name, new RegExp(`^${name}-\\d$`), names().join());

@@ -8,7 +8,7 @@ const SEEDS = [1, 2, 3, 4];
 /** Hosts at a random moment of their rest. With `nat` the first cannot dial the others. */
 function cluster(seed: number, count: number, { nat = false, rests = true } = {}) {
   const world = new World(seed, { light: true });
-  const nodes = world.cluster(count, { heartbeat: 5_000, rests, version: 'v1.9.0' });
+  const nodes = world.cluster(count, { heartbeat: 5_000, rests, version: 'v1.11.0' });
   const [hub, branch] = nodes as [Node, Node];
   if (nat) for (const { index } of nodes.slice(1)) world.undialable.add(`${hub.index}>${index}`);
   world.time.advance((3 + world.random.fraction()) * MINUTE);

@@ -208,19 +208,6 @@ t.test('a branch rests while others open and close, and still learns of it', asy
   t.strictSame(states, ['unreachable', 'active', 'unreachable', 'active']);
 });
 
-t.test('an older branch keeps all its sessions, and reports no outage', async (t) => {
-  const { world, hq, branch, branches, watch } = scene(3);
-  const older = branch('v1.7.0');
-  const [shop] = branches;
-  world.undialable.add(`${older.index}>${shop.index}`);
-  t.strictSame(watch(shop).others, [hq.index, older.index]);
-  t.strictSame(
-    branches.map((one) => seen(older, one).state),
-    ['active', 'active', 'active'],
-  );
-  t.strictSame(losses([hq, older, ...branches]), []);
-});
-
 t.test(
   'in a large star a change reaches everybody at once, and closed branches cost the others nothing',
   async (t) => {

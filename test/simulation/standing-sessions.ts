@@ -18,7 +18,7 @@ export function sessionWith(peerId: PeerId): Session {
   let session = made.get(peerId);
   if (session === undefined) {
     session = newSession({
-      version: 'v1.5.0',
+      version: 'v1.11.0',
       peerId,
       side: 'initiator',
       keys,

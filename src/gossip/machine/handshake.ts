@@ -1,10 +1,9 @@
 import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
+import { isOlder } from '../../../events/features.ts';
 import { authorityOf } from '../../../events/net/endpoint.ts';
 import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
+import { MIN_PEER_VERSION } from '../../../events/release.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
-import { hasLocks } from '../../../projections/locks.ts';
-import { isLimited, usesRoles } from '../../../projections/roles.ts';
 import type { LicenseDocumentView } from '../../../projections/views.ts';
 import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../identity/handshake-keys.ts';
 import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
@@ -13,10 +12,9 @@ import type { Direction, PairKeys } from '../../identity/key-schedule.ts';
 import {
   FAILURES,
   type HandshakeFailure,
-  ignoresLocks,
-  ignoresRoles,
   mayBeForeign,
   remoteFailure,
+  tooOld,
   transportFailure,
 } from '../failures.ts';
 import { guestTerms } from '../inventory.ts';
@@ -92,7 +90,7 @@ function refuseParty(
   // The key pinned for it; a peer that comes with another one is not that peer.
   if (known !== undefined && known.public_key !== party.public_key) return FAILURES.invalidSignature;
   if (party.customer_id !== deps.views.license()?.customer_id) return FAILURES.licenseMismatch;
-  return undefined;
+  return isOlder(party.version, MIN_PEER_VERSION) ? tooOld(party) : undefined;
 }
 
 /** What goes sealed into the second half: our license, our members, and how much of the other's history we hold. */
@@ -371,25 +369,13 @@ function checkAnswer(
 
 /** Ends a `peers add` before the other agent sees a secret or admits this host. */
 function refuseJoin(
-  { invitation, preview, approved, limits }: InitiateOptions,
+  { invitation }: InitiateOptions,
   { views }: MachineDeps,
   party: HandshakeParty,
 ): HandshakeFailure | undefined {
   if (views.peers.get(party.peer_id as PeerId)?.membership === 'member') return FAILURES.alreadyMember;
   if (invitation !== undefined && !isIssuedBy(invitation, unbase64(party.public_key)))
     return FAILURES.otherIssuer;
-  if ((usesRoles(views) || limits) && !supports(party.version, 'roles')) return ignoresRoles(party);
-  if (
-    !limits &&
-    !preview &&
-    hasLocks(views) &&
-    !supports(party.version, 'serviceLocks') &&
-    !isLimited(views, party.peer_id as PeerId)
-  )
-    return ignoresLocks(party);
-  // An older agent would ignore both fields and admit this host.
-  if ((preview || approved !== undefined) && !supports(party.version, 'inventories'))
-    return FAILURES.noInventory;
   return undefined;
 }
 

@@ -215,9 +215,6 @@ export function join(
           done(result.agreement.party.peer_id);
         } else if (result.ok) {
           complete(result.agreement);
-        } else if (preview && result.failure === FAILURES.noInventory && result.peer !== undefined) {
-          preview(undefined);
-          done(result.peer);
         } else if (result.failure === FAILURES.alreadyMember && result.peer !== undefined) {
           knownAlready(result.peer);
         } else if (result.failure.retry && number < HANDSHAKE_TRIES && clock.monotonic() < lastTry) {

@@ -30,7 +30,7 @@ function cluster() {
     return result;
   };
   const host = (): Node => {
-    const node = world.add({ version: 'v1.8.0' });
+    const node = world.add({ version: 'v1.11.0' });
     node.bootstrap();
     node.start();
     return node;

@@ -113,7 +113,7 @@ t.test(
     }
     t.ok(world.until(() => world.converged(), 60_000));
     t.equal(a.views.peers.get(c.peerId)?.forked_at, fork);
-    t.equal(a.views.peers.get(c.peerId)?.agent_version, 'v1.4.0', 'neither history counts');
+    t.equal(a.views.peers.get(c.peerId)?.agent_version, 'v1.11.0', 'neither history counts');
     t.equal(a.digest(), b.digest());
     t.equal(a.config().filter((event) => event.type === 'peer.forked').length, 1);
     c.start();

@@ -42,7 +42,7 @@ const depsOf = (node: Node, transport: MachineDeps['transport']): MachineDeps =>
     name: `host-${node.index}`,
     address: node.address,
     endpoints: [`http://${node.address}`],
-    version: 'v1.4.0',
+    version: 'v1.11.0',
   }),
   verifyLicense: (license) => license.signature !== FORGED_SIGNATURE,
   admit: () => [],

@@ -96,7 +96,7 @@ class Host {
       name: this.name,
       address: this.address,
       endpoints: [`http://${this.address}`],
-      version: 'v1.4.0',
+      version: 'v1.11.0',
     });
     const gossip = createGossip(
       {
@@ -177,7 +177,7 @@ class Host {
             api_access: 'open',
             cluster_id,
             license_id: this.license.license_id,
-            version: 'v1.4.0',
+            version: 'v1.11.0',
           },
         },
       ],

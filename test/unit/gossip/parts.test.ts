@@ -5,9 +5,9 @@ import { joinPinned } from '../../../src/gossip/machine/pinned-chain.ts';
 import { PULL_EVENTS } from '../../../src/gossip/parameters.ts';
 import { World } from '../../simulation/world.ts';
 
-function given({ version = 'v1.5.0', oneWay = false }) {
+function given({ oneWay = false }) {
   const world = new World(1, { light: true });
-  const [a, b] = [world.add({ version: 'v1.5.0' }), world.add({ version })];
+  const [a, b] = [world.add(), world.add()];
   const post = world.post.bind(world);
   if (oneWay)
     world.post = (from, options, done) =>
@@ -63,13 +63,6 @@ t.test('a pull continues after a lost part', async (t) => {
   world.blocked.clear();
   t.ok(converges());
   t.same(messages, [500, 500, 500, 100]);
-});
-
-t.test('a peer of v1.4 gets one message, also for a transaction just above the limit', async (t) => {
-  const { converges, messages, write } = given({ version: 'v1.4.0' });
-  write(PULL_EVENTS + 5);
-  t.ok(converges());
-  t.same(messages, [PULL_EVENTS + 5]);
 });
 
 t.test('parts without an end are dropped', async (t) => {

@@ -46,11 +46,11 @@ class Network {
   }
 }
 
-function hosts(planes: readonly boolean[], version = 'v1.5.0') {
+function hosts(planes: readonly boolean[]) {
   const world = new World(1);
   const network = new Network();
   const [a, b] = planes.map((has) => {
-    const node = world.add({ version });
+    const node = world.add();
     if (has) node.dataPlane = network.planeOf(node.peerId);
     return node;
   });
@@ -147,7 +147,7 @@ t.test('no answer in time counts as closed, and a host that stops lets go', asyn
   t.equal(network.underWay, 0);
 });
 
-t.test('from v1.6.0 on, one open direction is enough', async (t) => {
+t.test('one open direction is enough', async (t) => {
   const ALL = [CARRIER, KCP, TUNNEL];
   const cases: readonly (readonly [out: DataPort[], back: DataPort[], missed: string])[] = [
     [ALL, [], ''],
@@ -159,7 +159,7 @@ t.test('from v1.6.0 on, one open direction is enough', async (t) => {
     [[CARRIER], [CARRIER], 'out tcp 61000, in tcp 61000'],
   ];
   for (const [out, back, missed] of cases) {
-    const { world, network, a, b } = hosts([true, true], 'v1.6.0');
+    const { world, network, a, b } = hosts([true, true]);
     for (const port of out) network.close(a, b, port);
     for (const port of back) network.close(b, a, port);
     world.join(a, b);

@@ -188,7 +188,7 @@ t.test('a limited member records its rewind once every member can read that', as
   t.ok(untilAccepts(shop));
   settle();
   t.equal(records(hq).length, 0);
-  hq.write('v1.9.0');
+  hq.write('v1.11.1');
   settle();
   t.equal(records(hq).length, 1);
   t.equal(hq.views.roles().refusals.size, 0);

@@ -32,7 +32,7 @@ const registration = (victim: Node): AnyNewEvent => ({
     api_access: 'open',
     cluster_id: `clu_01JD${'9'.padStart(22, '0')}`,
     license_id: 'lic_sim',
-    version: 'v1.4.0',
+    version: 'v1.11.0',
   },
 });
 
