@@ -1,9 +1,11 @@
 /** The questions about the site of this host. All of them come before the join, so a refusal leaves the invitation unused. */
+
 import { EXIT } from '../../events/errors.ts';
 import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import { canonicalIp } from '../../events/net/uplinks.ts';
 import type { BranchReach } from '../../events/sites.ts';
 import { networksOn } from '../../projections/desired/interface-roles.ts';
+import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -230,7 +232,11 @@ function planOneWay(world: World, plan: Plan, { sites }: Terms): SitePlan | unde
   return networks.length === 0 ? undefined : { kind: 'one-way', name: sites?.hub, networks };
 }
 
-/** For a host with a LAN that is taken, or with none that it may name. A script must choose with a flag. */
+/** The clients would reach the other sites from this prefix over the internet, unencrypted. Only the head office can confirm it. */
+const isLeftOutside = (terms: Terms, cidr: string): boolean =>
+  cidr.includes(':') && !isPrivate(cidr) && networkFault(terms, cidr) !== undefined;
+
+/** For a host with a LAN that is taken or public, or with none that it may name. A script must choose with a flag. */
 async function resolveConflict(
   world: World,
   plan: Plan,
@@ -243,7 +249,10 @@ async function resolveConflict(
   const free = sizeFault(terms, fitting) ? [] : fitting;
   const oneWay = planOneWay(world, plan, terms);
   const faults = [...lans.map((cidr) => networkFault(terms, cidr)), sizeFault(terms, allowed)];
-  const cause = faults.filter(Boolean).join(' ') || 'Setup found no LAN on this host.';
+  const isExposed = lans.some((cidr) => isLeftOutside(terms, cidr));
+  const cause =
+    sentences(...faults, isExposed && 'Without it, IPv6 traffic to the other sites is NOT encrypted.') ||
+    'Setup found no LAN on this host.';
   const grant = grantText(world, terms, lans);
   const remedy =
     grant ??
@@ -284,7 +293,9 @@ async function resolveConflict(
       { name: 'stop, and change nothing', value: 'stop' },
     ],
     // Few offices can work with IPv6 alone, so Enter never chooses that.
-    fallback: choices.find(({ networks }) => networks.some((cidr) => !cidr.includes(':')))?.value ?? 'stop',
+    fallback:
+      (isExposed ? [] : choices).find(({ networks }) => networks.some((cidr) => !cidr.includes(':')))
+        ?.value ?? 'stop',
   });
   if (choice === 'stop') throw new Failure(EXIT.general, sentences('setup stopped.', unchanged, grant));
   if (choice === 'one-way' && oneWay) return oneWay;
@@ -304,7 +315,9 @@ async function planBranch(
   const lans =
     flaggedNetworks(world, terms) ?? granted ?? saved?.networks ?? (await findLans(world, plan, terms));
   const networks = lans.filter((cidr) => !networkFault(terms, cidr));
-  const isSettled = !networksFault(terms, networks) && !lans.some((cidr) => rivalOf(terms, cidr));
+  const isSettled =
+    !networksFault(terms, networks) &&
+    !lans.some((cidr) => rivalOf(terms, cidr) || isLeftOutside(terms, cidr));
   return isSettled ? { kind: 'branch', networks } : resolveConflict(world, plan, terms, lans);
 }
 

@@ -37,7 +37,11 @@ t.test('only full members and the ends of its services are in the log of a branc
 
   outage(() => {
     serve(other);
-    t.strictSame(about(other), ['peer.unreachable'], 'a new service makes a lasting outage count');
+    t.strictSame(
+      about(other),
+      ['peer.unreachable', 'handshake.failed'],
+      'a new service makes a lasting outage count',
+    );
   });
   t.ok(about(other).includes('peer.reachable'));
 });

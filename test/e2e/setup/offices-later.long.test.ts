@@ -53,7 +53,12 @@ t.test('of two branches with one subnet, the slower one resumes with a one-way s
   await slower.sees(SUMMARY);
 
   await run('paris', 'ip address add 2001:db8:3::1/64 dev lan0');
-  const faster = await script('paris', await invite());
+  const token = await invite();
+  t.match(await script('paris', token), {
+    code: 2,
+    stderr: /IPv6 traffic to the other sites is NOT encrypted/,
+  });
+  const faster = await script('paris', `${token} --networks 10.91.3.0/24`);
   t.equal(faster.code, 0);
   await run('hq', /arctic sites update (.*\\\n)*.*/.exec(faster.stdout)?.[0] ?? 'false');
   t.ok(

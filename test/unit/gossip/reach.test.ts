@@ -82,22 +82,22 @@ t.test('what is closed is said on both sides, with its direction, until it is op
   const { world, network, a, b } = hosts([true, true]);
   network.close(a, b, KCP);
   network.close(b, a, CARRIER);
-  network.close(b, a, TUNNEL);
+  network.close(a, b, CARRIER);
   world.join(a, b);
   says(
     t,
     a,
     b,
-    'UDP port 61000 of the peer (10.0.0.1) for traffic from this host; ' +
-      'TCP port 61000 and UDP port 51840 of this host (10.0.0.0) for traffic from the peer',
+    'TCP port 61000 and UDP port 61000 of the peer (10.0.0.1) for traffic from this host; ' +
+      'TCP port 61000 of this host (10.0.0.0) for traffic from the peer',
   );
   world.time.advance(1_000);
   says(
     t,
     b,
     a,
-    'TCP port 61000 and UDP port 51840 of the peer (10.0.0.0) for traffic from this host; ' +
-      'UDP port 61000 of this host (10.0.0.1) for traffic from the peer',
+    'TCP port 61000 of the peer (10.0.0.0) for traffic from this host; ' +
+      'TCP port 61000 and UDP port 61000 of this host (10.0.0.1) for traffic from the peer',
   );
   t.equal(a.running.observed(b.peerId).state, 'active', 'a member all the same');
   t.ok(a.reports.some((line) => line.startsWith('ports that the traffic needs are closed')));

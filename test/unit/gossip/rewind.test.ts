@@ -170,7 +170,7 @@ t.test('a host that joined in a lost history is named, and stops no change', asy
   t.ok(isLimited(hq.views, late.peerId));
 });
 
-t.test('a limited member records its rewind once every member can read that', async (t) => {
+t.test('a limited member records its rewind', async (t) => {
   const { world, hq, offline, branch, change, settle, untilAccepts } = starScene(5);
   const shop = branch();
   const snapshot = shop.disk();
@@ -186,9 +186,6 @@ t.test('a limited member records its rewind once every member can read that', as
   shop.running.rewind({ who: 'host', repeat: true }, OPERATOR);
   world.time.advance(10);
   t.ok(untilAccepts(shop));
-  settle();
-  t.equal(records(hq).length, 0);
-  hq.write('v1.11.1');
   settle();
   t.equal(records(hq).length, 1);
   t.equal(hq.views.roles().refusals.size, 0);

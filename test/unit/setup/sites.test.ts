@@ -131,7 +131,7 @@ t.test('each answer has flags that give the same plan', async (t) => {
       { networks: 'fd02::/64' },
       { ...branch, networks: ['fd02::/64'] },
     ],
-    [invited([OWN, '2001:db8::/64']), [], {}, branch],
+    [invited([OWN, '2001:db8::/64']), ['free'], { networks: OWN }, branch],
     [invited(['10.3.0.0/24'], { client_networks: [OWN] }), [], {}, branch],
     [invited([PARIS, OWN]), [], { networks: OWN }, branch],
     [
@@ -257,6 +257,7 @@ t.test('the screens of the interview', async (t) => {
 t.test('a script is refused before it joins', async (t) => {
   const lines = [];
   for (const [world, flags] of [
+    [invited([OWN, '2001:db8::/64']), {}],
     [invited(), { networks: '' }],
     [host(), { networks: '0.0.0.0/0' }],
     [host(), { networks: OWN, 'connect-sites': false }],
