@@ -28,7 +28,9 @@ export interface Context {
   clientFor(url: string, config?: Config): Promise<Client>;
   /** A client for an entry that is not saved yet. It uses that entry's credential, whatever token the environment has. */
   clientAs(cluster: ConfigCluster): Promise<Client>;
-  /** Judges certificates as the clients do, for a request outside of them. */
+  /** Judges certificates as `trust` does, so use only `open` calls. Nobody can vouch for an agent without a cluster. */
+  anonymousClient(url: string): Promise<Client>;
+  /** For requests without a credential. Accepts any certificate, unless another one is pinned. */
   readonly trust: Trust;
   /** The value of --url or ARCTIC_URL. */
   readonly url: string | undefined;

@@ -17,6 +17,7 @@ import {
   CredentialRotated,
   CredentialSignInFailed,
   CredentialUsed,
+  TokenRevoked,
 } from './catalogue/credential.ts';
 import { Flapping, FlappingSummarised } from './catalogue/flapping.ts';
 import {
@@ -424,6 +425,12 @@ export const CATALOGUE = {
     'A client secret was replaced; the old one has a grace period.',
   ),
   'credential.revoked': row('config', 1, CredentialRevoked, 'An OAuth2 client was revoked.', 'credential'),
+  'token.revoked': row(
+    'config',
+    1,
+    TokenRevoked,
+    'An access token of this client was revoked before its expiry.',
+  ),
   'history.rewound': row(
     'config',
     1,
@@ -449,6 +456,12 @@ export const CATALOGUE = {
     1,
     CredentialUsed,
     'A client used this host (recorded at most once an hour).',
+  ),
+  'token.revoked_locally': row(
+    'local',
+    1,
+    TokenRevoked,
+    'This host refuses an access token of this client, and could not tell the other members.',
   ),
   'credential.refused': row(
     'local',

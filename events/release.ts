@@ -8,4 +8,7 @@ export const MIN_PEER_VERSION = '1.11.0';
 export const GATED_VERSION = '2.0.0';
 
 /** The configuration events that `MIN_PEER_VERSION` would store and ignore. No member writes one until all run `GATED_VERSION`. */
-export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>(['network.released']);
+export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
+  'network.released',
+  'token.revoked',
+]);

@@ -14,7 +14,7 @@ export interface Settings {
   readonly apiBind: string;
   /** Serve the console at /console. */
   readonly console: boolean;
-  /** Addresses and networks of the reverse proxies whose X-Forwarded headers the API believes. */
+  /** Addresses and networks of the reverse proxies whose X-Forwarded headers the API believes. They may use plain HTTP. */
   readonly trustedProxies: readonly string[];
   /** Addresses and networks that get the console and the operator's API; empty: all. */
   readonly operatorNetworks: readonly string[];
@@ -66,7 +66,10 @@ export interface Settings {
   readonly advertiseAddress: string | undefined;
   /** The ports that other peers dial: those on which the agent listens, unless a NAT forwards others to them. */
   readonly advertisePorts: AnnouncedPorts;
+  /** Undefined: the host's own certificate in CONFIG_DIR. */
   readonly tls: TlsFiles | undefined;
+  /** See `TlsFiles.copies`. */
+  readonly tlsCopies: string | undefined;
   /** The variables that are set, for the log. A secret must be given as the path of its file. */
   readonly given: Readonly<Record<string, string>>;
 }
@@ -277,6 +280,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
       ...(tunnel_port === tunnelPort ? {} : { inside_tunnel_port: tunnelPort }),
     },
     tls: tlsFiles(env, isHere),
+    tlsCopies: env.ARCTIC_TLS_COPIES,
     given: Object.fromEntries(
       SETTING_NAMES.flatMap((name) => (env[name] ? [[name, env[name].slice(0, 2_000)]] : [])),
     ),

@@ -7,8 +7,8 @@ import { connectionFailure, type Failure, Refusal, usageFailure } from '../failu
 import { isRow } from '../fields.ts';
 import { startProgress } from '../output/progress.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { type Answer, type Exchange, type Request, secured, Unreachable } from './exchange.ts';
-import { clusterOfIdentity, type Endpoint, isExposed, type Target } from './target.ts';
+import { type Answer, type Exchange, type Request, Unreachable } from './exchange.ts';
+import { clusterOfIdentity, type Endpoint, type Target } from './target.ts';
 import { isThisHost } from './this-host.ts';
 
 export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -69,6 +69,8 @@ export interface Client {
   member(peerId: string, timeoutMs?: number): Client;
   /** A client whose questions about the past are answered from this agent's copy of a member's record (`GET /v1/copies`). */
   copyOf(peerId: string): Client;
+  /** A new token of the saved credential, for another program. @throws Failure without a saved credential */
+  issueToken(scopes: readonly string[]): Promise<AnswerTo<'POST /v1/oauth/token'>>;
   /** False if the answers come from the log of one host. */
   readonly reachesMembers: boolean;
   /** The peer of `--peer`, whose answers these are. */
@@ -112,8 +114,6 @@ interface Dependencies {
   readonly cache: Cache;
   readonly clock: Clock;
   readonly terminal: Terminal;
-  /** An address that was known as `http://` speaks TLS now. */
-  readonly onSecured: (base: string) => Promise<void>;
 }
 
 /** A token is renewed this long before it ends, so that none ends on its way. */
@@ -190,40 +190,6 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
   let bytesRead = 0;
   let recoveryToken = authority.kind === 'recovery' ? authority.token : '';
 
-  /** Those that have answered in plain HTTP. */
-  const plain = new Set<string>();
-
-  /**
-   * Asks one endpoint. An agent with a certificate hangs up on plain HTTP, and has then understood nothing. Across a network an
-   * empty request goes first, so that such an agent is never sent a secret in plain.
-   */
-  const ask = async <T>(listed: Endpoint, run: (base: string) => Promise<T>) => {
-    const endpoint =
-      cluster?.tls_only && isExposed(listed.base) ? { ...listed, base: secured(listed.base) } : listed;
-    try {
-      if (isExposed(endpoint.base) && !plain.has(endpoint.base)) {
-        await exchange.send({
-          method: 'GET',
-          base: endpoint.base,
-          path: '/livez',
-          headers: headersOf({}, false),
-        });
-        plain.add(endpoint.base);
-      }
-      return { endpoint, result: await run(endpoint.base) };
-    } catch (error) {
-      if (!(error instanceof Unreachable && error.hungUp)) throw error;
-      const secure = { ...endpoint, base: secured(endpoint.base) };
-      try {
-        await exchange.send({ method: 'GET', base: secure.base, path: '/livez', headers: {} });
-      } catch (fault) {
-        throw fault instanceof Unreachable && fault.distrusted ? fault : error;
-      }
-      await deps.onSecured(endpoint.base);
-      return { endpoint: secure, result: await run(secure.base) };
-    }
-  };
-
   /** Tries the endpoints in order. A request that may have been carried out is never sent twice. */
   const anywhere = async <T>(run: (base: string) => Promise<T>, repeatable: boolean): Promise<T> => {
     let failed: Unreachable | undefined;
@@ -231,9 +197,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     const began = clock.monotonic();
     for (const endpoint of endpoints) {
       try {
-        const answer = await ask(endpoint, run);
-        remember(endpoint, answer.endpoint, failed, waitedMs);
-        return answer.result;
+        const result = await run(endpoint.base);
+        remember(endpoint, failed, waitedMs);
+        return result;
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error;
         if (error.changed || error.isSlow || (!error.neverSent && !repeatable)) throw error.toFailure();
@@ -252,14 +218,9 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     throw failed.toFailure();
   };
 
-  const remember = (
-    asked: Endpoint,
-    endpoint: Endpoint,
-    failed: Unreachable | undefined,
-    waitedMs: number,
-  ) => {
+  const remember = (endpoint: Endpoint, failed: Unreachable | undefined, waitedMs: number) => {
     if (answered !== endpoint || failed !== undefined) {
-      endpoints = [endpoint, ...endpoints.filter((one) => one !== asked)];
+      endpoints = [endpoint, ...endpoints.filter((one) => one !== endpoint)];
       answered = endpoint;
     }
     if (cluster === undefined || endpoint.peerId === undefined || target.endpoints.length < 2) return;
@@ -290,11 +251,12 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     if (isRow(identity)) cluster = clusterOfIdentity(options.config, identity);
   };
 
-  const fetchToken = async (of: ConfigCluster): Promise<string> => {
+  const fetchToken = async (of: ConfigCluster, scope?: string) => {
     const body = new URLSearchParams({
       grant_type: 'client_credentials',
       client_id: of.client_id,
       client_secret: of.client_secret,
+      ...(scope && { scope }),
     }).toString();
     const headers = {
       ...headersOf({}, false),
@@ -314,11 +276,15 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw connectionFailure(
         `${answered.base} responded without an access token. Check that this is the address of an Arctic agent.`,
       );
-    const seconds = typeof parsed['expires_in'] === 'number' ? parsed['expires_in'] : 0;
+    return parsed as AnswerTo<'POST /v1/oauth/token'>;
+  };
+
+  const renewToken = async (of: ConfigCluster): Promise<string> => {
+    const { access_token, expires_in, scope = '' } = await fetchToken(of);
     tokenFetchedAt = clock.now();
-    scopes = String(parsed['scope'] ?? '').split(' ');
-    cache.keepToken(of.client_id, parsed['access_token'], clock.now() + seconds * 1_000 - EARLY_MS);
-    return parsed['access_token'];
+    scopes = String(scope).split(' ');
+    cache.keepToken(of.client_id, access_token, clock.now() + (Number(expires_in) || 0) * 1_000 - EARLY_MS);
+    return access_token;
   };
 
   const credentials = async (newToken = false): Promise<Record<string, string>> => {
@@ -327,7 +293,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     await identify();
     if (cluster === undefined) return {};
     const kept = newToken ? undefined : cache.token(cluster.client_id, clock.now());
-    const token = kept ?? (await fetchToken(cluster));
+    const token = kept ?? (await renewToken(cluster));
     return { authorization: `Bearer ${token}` };
   };
 
@@ -518,6 +484,14 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       if ('status' in answer)
         throw explain401(refusal(answer.status, parseBody(answer, answered.base), answered.base));
       return unbroken(answer);
+    },
+    async issueToken(wanted) {
+      await identify();
+      if (cluster === undefined || authority.kind !== 'cluster')
+        throw usageFailure(
+          "a new token needs a saved credential, and not --token or a recovery token. Save one with 'arctic login'.",
+        );
+      return fetchToken(cluster, wanted.join(' '));
     },
     member(forwardTo, timeoutMs = options.timeoutMs) {
       if (authority.kind === 'file' && !authority.hasMembers)

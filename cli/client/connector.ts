@@ -49,8 +49,7 @@ export function openConnector(connectTimeoutMs: number, trust: Trust): Connector
     const length = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
     const options = {
       method,
-      // By this name an agent with TLS knows to hang up on a plain probe, instead of answering it.
-      headers: { 'user-agent': 'arctic-cli', ...headers, ...length },
+      headers: { ...headers, ...length },
       lookup: lookupAnyFamily,
       agent: isSecure ? secure : plain,
       // The agent of this host needs no authority.

@@ -73,9 +73,6 @@ const NEVER_SENT = new Set([
   'CONNECT_TIMEOUT',
 ]);
 
-/** What a port that speaks TLS does with plain HTTP, among others. */
-const HUNG_UP = new Set(['ECONNRESET', 'EPIPE']);
-
 const NO_TLS = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG', 'EPROTO']);
 
 /** What went wrong between this host and an agent. */
@@ -83,8 +80,6 @@ export class Unreachable extends Error {
   readonly base: string;
   readonly reason: string;
   readonly neverSent: boolean;
-  /** Somebody listens there and hung up on plain HTTP. */
-  readonly hungUp: boolean;
   /** Somebody answers there whose certificate is not trusted. */
   readonly distrusted: boolean;
   /** It is not the pinned one. */
@@ -100,7 +95,6 @@ export class Unreachable extends Error {
     this.base = base;
     this.reason = reason;
     this.neverSent = neverSent;
-    this.hungUp = base.startsWith('http:') && (HUNG_UP.has(code) || code.startsWith('HPE_'));
     this.distrusted = options.cause instanceof Distrust;
     this.changed = options.cause instanceof Distrust && options.cause.changed;
     this.lacksTls = NO_TLS.has(code);
@@ -122,7 +116,7 @@ export class Unreachable extends Error {
   get trustRemedy(): string | undefined {
     const login = (base: string) => `'arctic login ${base}'`;
     if (this.lacksTls)
-      return `If the agent has no certificate, run ${login(this.base.replace(/^https:/, 'http:'))}.`;
+      return 'No secret was sent. If an agent of 1.11 runs there, upgrade it, or run the command on its host.';
     if (this.changed)
       return `No secret was sent. If the certificate was replaced on purpose, run ${login(this.base)} and compare the fingerprint.`;
     return this.distrusted
@@ -130,9 +124,6 @@ export class Unreachable extends Error {
       : undefined;
   }
 }
-
-/** The same port, asked over TLS. */
-export const secured = (base: string): string => base.replace(/^http:/, 'https:');
 
 const isTimeout = (error: unknown): boolean =>
   error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError');
@@ -144,7 +135,7 @@ function unreachable(base: string, error: unknown, timeoutMs: number): Unreachab
     : code.startsWith('HPE_')
       ? 'it does not speak HTTP'
       : NO_TLS.has(code)
-        ? 'it does not speak TLS; try http://'
+        ? 'it does not speak TLS'
         : (reasons[code] ?? (error instanceof Error ? error.message : String(error)));
   return new Unreachable(base, reason, NEVER_SENT.has(code) || error instanceof Distrust, { cause: error });
 }

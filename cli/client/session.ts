@@ -16,6 +16,7 @@ import type { Input } from '../parse/input.ts';
 import type { Authority, Client } from './client.ts';
 import { createKnownCertificates } from './known-certificates.ts';
 import { chooseTarget, currentCluster, normaliseUrl, type Reach } from './target.ts';
+import type { Trust } from './trust.ts';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -114,6 +115,10 @@ export async function createContext(input: Input, around: Surroundings): Promise
     configPath: path,
     config,
     connect: () => connect(undefined, { authority: { kind: 'cluster' } }),
+    signerAt: async (shown) => (await import('./stranger.ts')).signerAt({ terminal, clock }, input, shown),
+    async changeConfig(change) {
+      loaded = await updateConfig(path, change);
+    },
   });
 
   const connect = async (
@@ -123,6 +128,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
       readonly forwardTo?: string;
       readonly using?: Config | undefined;
       readonly authority?: Authority;
+      readonly trust?: Trust;
     } = {},
   ): Promise<Client> => {
     const [{ createClient }, { createExchange }] = await Promise.all([
@@ -131,6 +137,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
     ]);
     const current = how.using ?? (await config());
     const preferred = current.preferences.timeout;
+    const authority = how.authority ?? readAuthority(input, env, warn);
     const exchange = createExchange(
       {
         timeoutMs:
@@ -138,10 +145,13 @@ export async function createContext(input: Input, around: Surroundings): Promise
           (preferred === undefined ? defaultTimeoutMs : parseTimeout(preferred, 'preferences.timeout')),
         debug: input.flag('debug'),
         trace: input.flag('trace'),
-        trust: certificates[to === undefined ? 'stored' : 'asking'](
-          () => client.cluster()?.cluster_id,
-          how.using,
-        ),
+        trust:
+          how.trust ??
+          certificates[to === undefined ? 'stored' : 'asking']({
+            clusterId: () => client.cluster()?.cluster_id,
+            using: how.using,
+            token: authority.kind === 'token' ? authority.token : undefined,
+          }),
       },
       { terminal, clock },
     );
@@ -150,26 +160,12 @@ export async function createContext(input: Input, around: Surroundings): Promise
     const target = chooseTarget(current, asked, how.reach ?? 'cluster', (id) =>
       cache.goodEndpoint(id, clock.now()),
     );
-    const authority = how.authority ?? readAuthority(input, env, warn);
     const client: Client = createClient(
       { target, config: current, authority, forwardTo: how.forwardTo, version, reason: around.reason },
-      { exchange, cache, clock, terminal, onSecured },
+      { exchange, cache, clock, terminal },
     );
     clients.push(client);
     return client;
-  };
-
-  /** Whoever went over to TLS is sent no more tokens in the clear. */
-  const onSecured = async (base: string) => {
-    terminal.note(`Note: ${base} now uses TLS; connecting with https://.`);
-    const { withSecured } = await import('../config/known-peers.ts');
-    const known = await config();
-    if (withSecured(known, base) === known) return;
-    try {
-      loaded = await updateConfig(path, (current) => withSecured(current, base));
-    } catch (error) {
-      terminal.note(`Warning: ${error instanceof Error ? error.message : String(error)}`);
-    }
   };
 
   const shared = new Map<Reach, Promise<Client>>();
@@ -190,7 +186,7 @@ export async function createContext(input: Input, around: Surroundings): Promise
         forwardTo: undefined,
         version,
       },
-      { exchange, cache: openCache(cachePath(path)), clock, terminal, onSecured },
+      { exchange, cache: openCache(cachePath(path)), clock, terminal },
     );
     clients.push(client);
     return client;
@@ -244,7 +240,9 @@ export async function createContext(input: Input, around: Surroundings): Promise
       };
       return connect(undefined, { using, authority: { kind: 'cluster' } });
     },
-    trust: certificates.asking(),
+    anonymousClient: (to) =>
+      connect(to, { authority: { kind: 'cluster' }, trust: certificates.unlessChanged }),
+    trust: certificates.unlessChanged,
     url,
     async confirm(question) {
       if (input.flag('yes')) return;

@@ -1,4 +1,5 @@
 import { hasValidAddress } from '../../events/net/address.ts';
+import { secured } from '../../events/net/endpoint.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';
 import { usageFailure } from '../failure.ts';
 import { isThisHost } from './this-host.ts';
@@ -38,13 +39,14 @@ export function normaliseUrl(text: string, name: string): string {
   return baseOf(url);
 }
 
-/** Whether the network can read and change what is sent there. */
-export const isExposed = (base: string): boolean => base.startsWith('http:') && !isThisHost(base);
+/** `http://` to another host is only that host's address: requests go there over TLS. */
+export const protectedUrl = (base: string): string => (isThisHost(base) ? base : secured(base));
 
+/** An agent takes both schemes on one port. */
 const sameUrl = (a: string, b: string): boolean =>
-  URL.canParse(a) && URL.canParse(b) && baseOf(new URL(a)) === baseOf(new URL(b));
+  URL.canParse(a) && URL.canParse(b) && baseOf(new URL(secured(a))) === baseOf(new URL(secured(b)));
 
-const peerOf = (cluster: ConfigCluster, base: string) =>
+export const peerOf = (cluster: ConfigCluster, base: string) =>
   cluster.peers.find((peer) => peer.endpoints.some((endpoint) => sameUrl(endpoint, base)));
 
 /** The cluster of a URL by the endpoints in the configuration; the current cluster wins over others. */
@@ -67,12 +69,16 @@ function ordered(cluster: ConfigCluster, reach: Reach, lastGood: string | undefi
   );
   const all = peers.flatMap((peer) =>
     peer.endpoints.map((base) => ({
-      base: baseOf(new URL(base)),
+      base: protectedUrl(baseOf(new URL(base))),
       peerId: peer.peer_id,
       peerName: peer.name,
     })),
   );
-  const endpoints = reach === 'host' ? all.filter(({ peerId }) => peerId === all[0]?.peerId) : all;
+  const endpoints = all.filter(
+    ({ base, peerId }, at) =>
+      (reach !== 'host' || peerId === all[0]?.peerId) &&
+      all.findIndex((one) => one.peerId === peerId && one.base === base) === at,
+  );
   return [
     ...endpoints.filter((endpoint) => endpoint.base === lastGood),
     ...endpoints.filter((endpoint) => endpoint.base !== lastGood),
@@ -90,10 +96,7 @@ export function chooseTarget(
   lastGood: (clusterId: string) => string | undefined,
 ): Target {
   if (given !== undefined) {
-    // An address that is known only with TLS is not tried without it: anybody could answer there.
-    const secure = given.replace(/^http:/, 'https:');
-    const upgrades = isExposed(given) && !clusterOf(config, given) && clusterOf(config, secure) !== undefined;
-    const url = upgrades ? secure : given;
+    const url = protectedUrl(given);
     const cluster = clusterOf(config, url);
     const peer = cluster === undefined ? undefined : peerOf(cluster, url);
     return {

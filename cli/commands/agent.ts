@@ -55,6 +55,13 @@ const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly strin
     await releaseRules(settings);
     return ['released the routing rules to the next agent'];
   },
+  async 'make-certificate'(context) {
+    const { ensureCertificate, ownCertificatePaths } = await import('../../src/identity/own-certificate.ts');
+    const { configDir, env } = readAgentSettings(context.env);
+    const paths = ownCertificatePaths(configDir);
+    const isNew = ensureCertificate(paths, env['ADVERTISE_ADDRESS'], context.clock.now());
+    return [`${isNew ? 'created' : 'kept'} ${paths.certPath}`];
+  },
   async 'load-guard'(context) {
     const { loadGuard } = await import('../../src/host/cleanup.ts');
     const settings = readAgentSettings(context.env);

@@ -105,7 +105,7 @@ export async function bootstrapAgent(
   const { url, license, name, description } = options;
   const config = await context.config();
   await proveWritable(context.configPath);
-  const client = await context.clientFor(url);
+  const client = await context.anonymousClient(url);
   if (isThisHost(url)) await untilItListens(context, client);
   const answer = await client.post('/v1/bootstrap', {
     open: true,
@@ -119,7 +119,7 @@ export async function bootstrapAgent(
   });
   const clusterId = required(answer, 'cluster_id');
   const peerId = required(answer, 'peer_id');
-  // It differs from `url` where the agent turned out to speak TLS.
+  // It differs from `url` for another host, which is asked over TLS.
   const { base } = client.endpoint();
   const fresh: ConfigCluster = {
     cluster_id: clusterId,

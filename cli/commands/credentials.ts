@@ -41,6 +41,13 @@ export const list: Run = async (context) => {
   return EXIT.success;
 };
 
+export const token: Run = async (context, input) => {
+  const scopes = input.list('scopes');
+  const issued = await (await context.client()).issueToken(scopes?.length ? scopes : ['cluster.sync']);
+  await context.output.either(issued, () => `${printable(issued.access_token)}\n`);
+  return EXIT.success;
+};
+
 async function useFromNowOn(context: Context, client: Client, credentials: Credentials): Promise<void> {
   const [{ readState }, { rememberCluster }] = await Promise.all([
     import('../compose/cluster-state.ts'),

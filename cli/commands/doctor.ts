@@ -93,11 +93,7 @@ async function hostSide(
       ...(settings === undefined || read.hidden
         ? {}
         : {
-            api: {
-              bind: settings.apiBind,
-              tls: settings.tls !== undefined,
-              certificate: settings.tls && certificateFacts(settings.tls.cert),
-            },
+            api: { certificate: settings.tls && certificateFacts(settings.tls.cert) },
           }),
     },
   };
@@ -165,8 +161,8 @@ export async function examine(
     ...(ports === undefined ? {} : { ports }),
     agent,
   };
-  const certificate = facts.api?.tls ? await servedCertificate(url) : undefined;
-  if (facts.api && certificate) facts = { ...facts, api: { ...facts.api, certificate } };
+  const certificate = facts.api && (await servedCertificate(url));
+  if (facts.api && certificate) facts = { ...facts, api: { certificate } };
   let asked: Asked | undefined;
   if (agent.silence !== undefined) {
     const peers = await rememberedPeers(context, peerPorts);

@@ -54,8 +54,9 @@ export const status: Run = async (context, input) => {
     await context.output.fields(row, fieldsOf(row, context.clock.now()));
     return EXIT.success;
   } catch (error) {
-    // An agent of another cluster: what anyone may know is enough to compare licenses.
-    if (!(error instanceof Failure) || client.cluster() !== undefined) throw error;
+    // An agent of another cluster, or a limited member: what anyone may know is enough to compare licenses.
+    const known = client.cluster();
+    if (!(error instanceof Failure) || (known !== undefined && context.url === undefined)) throw error;
     const { cause } = error;
     const unverified = cause instanceof Unreachable && cause.distrusted && !cause.changed;
     if (!unverified && !(error instanceof Refusal && error.status === 401)) throw error;
@@ -63,6 +64,8 @@ export const status: Run = async (context, input) => {
     const row = unverified
       ? (await meetAgent(context, input, base)).identity
       : await client.get('/v1/cluster/identity', { open: true });
+    // The configuration may still list a host that was bootstrapped again.
+    if (!unverified && row.cluster_id === known?.cluster_id) throw error;
     await context.output.fields({ license_id: row.license_id, cluster_id: row.cluster_id }, [
       ['License ID', show(row, 'license_id')],
       ['Cluster ID', show(row, 'cluster_id')],

@@ -1,8 +1,8 @@
 import { EXIT } from '../../events/errors.ts';
+import { secured } from '../../events/net/endpoint.ts';
 import type { Client } from '../client/client.ts';
-import { secured } from '../client/exchange.ts';
 import { meetAgent, type Stranger } from '../client/stranger.ts';
-import { clusterOfIdentity, isExposed, normaliseUrl } from '../client/target.ts';
+import { clusterOfIdentity, normaliseUrl, protectedUrl } from '../client/target.ts';
 import { faultText, parseFingerprint } from '../client/trust.ts';
 import type { Run } from '../command.ts';
 import { type Credentials, readCredentials } from '../compose/credentials-file.ts';
@@ -40,12 +40,7 @@ async function accept(
 ): Promise<string | undefined> {
   const { terminal, output } = context;
   const say = (text: string) => terminal.note(fold(text, output.width, ''));
-  if (shown === undefined) {
-    if (!isExposed(base)) return undefined;
-    say(`Warning: ${base} has no TLS, so anyone on the network path can read the secret and every token.`);
-    await context.confirm('Log in without encryption?');
-    return undefined;
-  }
+  if (shown === undefined) return undefined;
   const { fingerprint, fault } = shown;
   if (given !== undefined && given !== fingerprint)
     throw new Failure(
@@ -191,9 +186,7 @@ export const login: Run = async (context, input) => {
       '--fingerprint must be a SHA-256 fingerprint: 64 hexadecimal digits, with or without colons.',
     );
 
-  // Over TLS if the port speaks it, whatever the URL says.
-  const mayBePlain = given === undefined && url.startsWith('http:');
-  const agent = await meetAgent(context, input, secured(url), mayBePlain ? url : undefined);
+  const agent = await meetAgent(context, input, given === undefined ? protectedUrl(url) : secured(url));
   const { base, identity } = agent;
   const pin = await accept(context, agent, given);
   const saved = clusterOfIdentity(await context.config(), identity);
@@ -206,7 +199,6 @@ export const login: Run = async (context, input) => {
       identity.peer_id,
     ),
     certificates: pin === undefined ? {} : { [base]: pin },
-    tls_only: agent.shown !== undefined,
   });
   const { hostname } = new URL(base);
   const client = await context.clientAs(entryOf(hostname, ''));

@@ -4,7 +4,6 @@ import { utcText } from '../../events/time/moment.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { secured } from '../client/exchange.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
 import { listSites } from '../compose/sites/read.ts';
@@ -34,7 +33,6 @@ import {
   standingOf,
   startAgent,
 } from '../setup/carry-out.ts';
-import { canSelfSign } from '../setup/certificate.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
 import { finish, rootKeyNotice } from '../setup/ending.ts';
 import { checkFirewallFlags, findIsolatedLans, openFirewall, withFirewall } from '../setup/firewall.ts';
@@ -110,7 +108,6 @@ async function lookAround(context: Context, input: Input): Promise<World> {
     now: context.clock.now(),
     unit: chooseUnit(input),
     running,
-    canSelfSign: canSelfSign(),
     standing: await (running ? standingOf(probe) : standingInLog(settings.dataDir)),
     isolatedLans: (networks, parent) => findIsolatedLans(settings, parent, networks),
     meet(target, again) {
@@ -128,10 +125,10 @@ function workOf(context: Context, { settings, unit }: World, plan: Plan, done: s
   const { configDir, dataDir } = settings;
   const { style, width } = context.output;
   // The environment of the command would hide a changed address or certificate from the checks that follow.
-  const env = { ...context.env, ...settingsOf(plan, configDir) };
+  const env = { ...context.env, ...settingsOf(plan) };
   return {
     context: { ...context, env },
-    url: plan.tls ? secured(urlHere(settings)) : urlHere(settings),
+    url: urlHere(settings),
     configDir,
     dataDir,
     // The tokens are the operator's, not the agent's.
@@ -193,6 +190,8 @@ async function setUpOrStartOver(work: Work, { asker, input, standing }: World, p
 }
 
 export const setup: Run = async (outer, input) => {
+  if (input.flag('no-tls'))
+    throw usageFailure('--no-tls was removed, because the API always has TLS. Leave it out.');
   const world = await lookAround(outer, input);
   checkFirewallFlags(world);
   const { terminal, output } = outer;

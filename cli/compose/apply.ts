@@ -147,7 +147,7 @@ async function startCluster(
   });
   const kept = file ?? context.configPath;
   context.terminal.note(`  done  bootstrap ${peer.name} (${peer.address}); its credentials are in ${kept}`);
-  const client = await clientOf(context, base, facts.peerId, facts.clusterId, facts.credentials);
+  const client = await clientOf(context, base, facts.clusterId, facts.credentials);
   return {
     client,
     base,
@@ -175,7 +175,11 @@ function factsOf(answer: Answer<'POST /v1/bootstrap'>) {
   return {
     clusterId: field('cluster_id'),
     peerId: field('peer_id'),
-    credentials: { client_id: field('client_id'), client_secret: field('client_secret') },
+    credentials: {
+      client_id: field('client_id'),
+      client_secret: field('client_secret'),
+      peer_id: field('peer_id'),
+    },
   };
 }
 

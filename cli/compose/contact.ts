@@ -1,6 +1,7 @@
 import { EXIT } from '../../events/errors.ts';
 import type { AnswerTo } from '../answers.ts';
-import { type Answer, type Exchange, secured, Unreachable } from '../client/exchange.ts';
+import { type Answer, type Exchange, Unreachable } from '../client/exchange.ts';
+import { protectedUrl } from '../client/target.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { isRow, type Row, show, textOf } from '../fields.ts';
 import type { Contact } from './plan.ts';
@@ -56,26 +57,19 @@ export function createContacts(exchange: Exchange, version: string): Contacts {
     return { base, contact: { kind: 'unreachable', reason } };
   };
 
-  const attempt = async (base: string): Promise<Asked & { readonly fault?: Unreachable }> => {
+  const attempt = async (url: string): Promise<Asked> => {
+    const base = protectedUrl(url);
     try {
       return await askUrl(base);
     } catch (error) {
       if (!(error instanceof Unreachable)) throw error;
-      // A host without a cluster has no credential to log in with.
-      const way = error.changed ? '' : ', or set NODE_EXTRA_CA_CERTS=FILE';
-      const reason = error.distrusted ? `${error.reason} (run 'arctic login ${base}'${way})` : error.reason;
-      return { base, contact: { kind: 'unreachable', reason }, fault: error };
+      const reason = error.changed ? `${error.reason} (run 'arctic login ${base}')` : error.reason;
+      return { base, contact: { kind: 'unreachable', reason } };
     }
   };
 
   return {
-    async ask(address) {
-      const plain = await attempt(`http://${address}`);
-      if (plain.fault?.hungUp !== true) return plain;
-      // An agent with API_TLS_CERT.
-      const secure = await attempt(secured(plain.base));
-      return secure.fault === undefined || secure.fault.distrusted ? secure : plain;
-    },
+    ask: (address) => attempt(`http://${address}`),
     askUrl: attempt,
     async bootstrap(base, license, name, runId) {
       const answer = await exchange

@@ -1,6 +1,6 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Client } from '../client/client.ts';
-import { clusterOfIdentity, currentCluster } from '../client/target.ts';
+import { clusterOfIdentity, currentCluster, peerOf } from '../client/target.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
@@ -29,15 +29,17 @@ export interface CoordinatorRequest {
 export async function clientOf(
   context: Context,
   base: string,
-  peerId: string,
   clusterId: string,
   credentials: Credentials | undefined,
 ): Promise<Client> {
   if (credentials === undefined) return context.clientFor(base);
+  // The ID that the agent at `base` claims must not vouch for its own certificate.
+  const { client_id, client_secret, peer_id: peerId = '' } = credentials;
   const cluster: ConfigCluster = {
     cluster_id: clusterId,
     customer_id: '',
-    ...credentials,
+    client_id,
+    client_secret,
     peers: [{ peer_id: peerId, name: peerId, endpoints: [base] }],
     default_peer: peerId,
     name: clusterId,
@@ -77,7 +79,8 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
   const current = currentCluster(config);
   // The file may omit a role, but the configuration lists only full members.
   const isListed = ({ member, cluster }: { member: Member; cluster: ConfigCluster | undefined }): boolean =>
-    cluster?.peers.some(({ endpoints }) => endpoints.includes(member.base)) === true;
+    member.peerId === credentials?.peer_id ||
+    (cluster !== undefined && peerOf(cluster, member.base) !== undefined);
   const known = members
     .map((member) => ({
       member,
@@ -96,7 +99,7 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
       kind: 'member',
       base,
       peerId,
-      client: await clientOf(context, base, peerId, clusterId, credentials),
+      client: await clientOf(context, base, clusterId, credentials),
     };
   }
   const elsewhere = current === undefined ? undefined : await throughConfig(context, peers);
@@ -134,7 +137,7 @@ async function fromUrl(context: Context, given: Asked, request: CoordinatorReque
       kind: 'member',
       base,
       peerId,
-      client: await clientOf(context, base, peerId, clusterId, request.credentials),
+      client: await clientOf(context, base, clusterId, request.credentials),
     };
   }
   if (contact.kind === 'unreachable') {

@@ -7,6 +7,8 @@ import { readBounded } from '../files/bounded-read.ts';
 export interface Credentials {
   readonly client_id: string;
   readonly client_secret: string;
+  /** A full member of the cluster. Its signature vouches for its certificate. */
+  readonly peer_id?: string | undefined;
 }
 
 /** The credentials in a JSON file; undefined where there is no such file. @throws Failure (configuration) */
@@ -32,7 +34,8 @@ export function readCredentials(path: string, warn: (text: string) => void): Cre
     throw configurationFailure(
       `${path} holds no credentials: it must be a JSON object with client_id and client_secret.`,
     );
-  return { client_id: id, client_secret: secret };
+  const peer_id = isRow(content) ? textOf(content, 'peer_id') : undefined;
+  return { client_id: id, client_secret: secret, ...(peer_id && { peer_id }) };
 }
 
 /** Writes the credentials of a new cluster, readable by their owner only. @throws Failure naming the file */

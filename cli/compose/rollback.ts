@@ -39,10 +39,9 @@ async function pinned(context: Context, input: Input): Promise<Client> {
   // The address that answers first is asked from then on.
   if (context.url === undefined) await client.get('/v1/peers', { query: { limit: 1 } });
   const base = context.url ?? client.endpoint().base;
-  const direct = await context.clientFor(base);
-  if (credentials === undefined) return direct;
-  const identity = await direct.get('/v1/cluster/identity', { open: true });
-  return clientOf(context, base, show(identity, 'peer_id'), show(identity, 'cluster_id'), credentials);
+  if (credentials === undefined) return context.clientFor(base);
+  const identity = await (await context.anonymousClient(base)).get('/v1/cluster/identity', { open: true });
+  return clientOf(context, base, show(identity, 'cluster_id'), credentials);
 }
 
 /** Which moment is to stand again, and what it is about; undefined where there is nothing to take back. */

@@ -67,7 +67,7 @@ export async function rememberCluster(
       const before = known?.peers.find(({ peer_id }) => peer_id === member.id)?.endpoints ?? [];
       const own = member.is_local ? [options.base] : [];
       const usable = member.endpoints.filter((one) => URL.canParse(one));
-      const listed = usable.length > 0 ? usable : [`http://${member.address}`];
+      const listed = usable.length > 0 ? usable : [`https://${member.address}`];
       return mergeEndpoints([...before, ...own], listed);
     };
     const entry = clusterEntry(

@@ -16,7 +16,7 @@ export interface ConfigCluster {
   readonly name: string;
   /** Fingerprints that `arctic login` pinned, by URL. They stand here because v1.5 drops unknown fields of a peer. */
   readonly certificates?: Readonly<Record<string, string>>;
-  /** The login was over TLS, so no secret goes to another host without it. */
+  /** Written by versions before 2.0 after a login over TLS. */
   readonly tls_only?: boolean;
 }
 

@@ -1,17 +1,17 @@
+import { secured } from '../../events/net/endpoint.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { secured } from '../client/exchange.ts';
 import { rememberCertificates } from '../client/known-certificates.ts';
 import type { Context } from '../context.ts';
 import { show } from '../fields.ts';
-import type { Config, ConfigPeer } from './config.ts';
+import type { ConfigPeer } from './config.ts';
 import { rememberNames } from './known-names.ts';
 
 const PRESENT = new Set(['active', 'pending', 'unreachable']);
 
 const endpointsOf = (row: Peer): readonly string[] => {
   const usable = row.endpoints.filter((one) => URL.canParse(one) && /^https?:/.test(one));
-  return usable.length > 0 ? usable : [`http://${row.address}`];
+  return usable.length > 0 ? usable : [`https://${row.address}`];
 };
 
 /**
@@ -28,21 +28,6 @@ export function takingCredential<
 >(rows: readonly Row[]): readonly Row[] {
   const site = rows.find(({ is_local, role }) => is_local && role === 'limited');
   return site === undefined ? rows.filter(({ role }) => role !== 'limited') : [site];
-}
-
-/** The configuration with the peer at `base` asked over TLS from now on; the same object where it has none there. */
-export function withSecured(config: Config, base: string): Config {
-  const isThere = ({ endpoints }: ConfigPeer) => endpoints.includes(base);
-  const clusters = Object.entries(config.clusters);
-  if (!clusters.some(([, { peers }]) => peers.some(isThere))) return config;
-  const secure = (peer: ConfigPeer): ConfigPeer =>
-    isThere(peer) ? { ...peer, endpoints: [...new Set(peer.endpoints.map(secured))] } : peer;
-  return {
-    ...config,
-    clusters: Object.fromEntries(
-      clusters.map(([id, cluster]) => [id, { ...cluster, peers: cluster.peers.map(secure) }]),
-    ),
-  };
 }
 
 /**

@@ -22,6 +22,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { EXIT } from '../../events/errors.ts';
 import { accountBehind, accountOver, asOwner } from '../../events/log/owner.ts';
+import { ownCertificatePaths } from '../../src/identity/own-certificate.ts';
 import type { TlsFiles } from '../../src/settings.ts';
 import { errorCode, Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
@@ -37,7 +38,7 @@ const KEY = 'peer.key';
 const MANIFEST = 'manifest.json';
 export const SETTINGS = 'arctic.env';
 export const ROOTS = 'trust-roots';
-/** The files that API_TLS_CERT and API_TLS_KEY name, wherever the host keeps them. */
+/** The API's certificate and key, wherever the host keeps them. */
 export const TLS = { cert: 'api.crt', key: 'api.key' } as const;
 /** What a backup may hold; a name of an archive is a path on this host, so nothing else is taken from one. */
 const NAMES =
@@ -115,7 +116,9 @@ function makeWorkDirectory(file: string, dataDir: string): string {
 
 /** A verified copy of the log of one moment, the key it is written with, and what else the host cannot do without. */
 export async function makeBackup(file: string, source: Source, report: Report): Promise<Manifest> {
-  const { dataDir, configDir, tls, now } = source;
+  const { dataDir, configDir, now } = source;
+  const own = ownCertificatePaths(configDir);
+  const tls = source.tls ?? (existsSync(own.certPath) && existsSync(own.keyPath) ? own : undefined);
   const [{ backUpLog }, { openLogReader }] = await Promise.all([
     import('../../events/log/backup.ts'),
     import('../../events/log/log.ts'),

@@ -4,13 +4,13 @@ import { networkInterfaces } from 'node:os';
 import { basename, join } from 'node:path';
 import { ArcticError } from '../../events/errors.ts';
 import { formatAddress } from '../../events/net/address.ts';
+import { ensureCertificate, ownCertificatePaths } from '../../src/identity/own-certificate.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
 import { isThisHost } from '../client/this-host.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 import { mergeEnvironment, parseEnvironmentFile } from '../config/environment-file.ts';
 import { configurationFailure } from '../failure.ts';
-import { parseMember } from '../parse/address.ts';
-import { canSelfSign, certificateFault, selfSign, tlsFiles } from '../setup/certificate.ts';
+import { certificateFault } from '../setup/certificate.ts';
 import { bytesIfThere, putDirectory, putFile } from '../setup/files.ts';
 import { systemdVersion } from '../setup/systemd.ts';
 import { ROOTS, SETTINGS, TLS } from './backup-archive.ts';
@@ -64,13 +64,10 @@ function adapted(old: Values, host: AgentSettings, given: Values, notes: string[
 
 /** A backup before v1.8 has no certificate. Members know each other by their keys, and accept a new one. */
 function makeCertificate(work: string, values: Values, notes: string[]): void {
-  if (!canSelfSign())
-    refuse('the backup has no certificate for the API, and openssl is needed to make one. Install openssl.');
-  const files = { cert: join(work, TLS.cert), key: join(work, TLS.key) };
-  selfSign(files, parseMember(values['ADVERTISE_ADDRESS'] ?? '')?.host);
+  ensureCertificate(ownCertificatePaths(work), values['ADVERTISE_ADDRESS'], Date.now());
   notes.push(
-    'the backup has no certificate, so the API has a new, self-signed one. The other members accept ' +
-      "the new certificate automatically. Run 'arctic login' again on operators' machines.",
+    'the backup has no certificate, so the API has a new, self-signed one. Members and the CLI accept ' +
+      'it automatically. Copy it to other API clients, such as Prometheus.',
   );
 }
 
@@ -93,31 +90,32 @@ export function planRestoration(
   const base = takesAll ? (saved ?? own) : own;
   const changes = takesAll && saved !== undefined ? adapted(old, host, given, notes) : {};
 
-  const wizards = tlsFiles('self-signed', host.configDir);
+  const { certPath, keyPath } = ownCertificatePaths(host.configDir);
+  const usual = { cert: certPath, key: keyPath };
   const filesIn = ({ API_TLS_CERT: cert, API_TLS_KEY: key }: Values) =>
     cert && key ? { cert, key } : undefined;
   const hasCertificate = existsSync(join(work, TLS.cert)) && existsSync(join(work, TLS.key));
   const named = filesIn(host.env);
-  // Members dial this peer by HTTPS, whatever the new host has set.
   const inherited =
-    occupant === 'same' && !takesAll ? undefined : (filesIn(old) ?? (hasCertificate ? wizards : undefined));
+    occupant === 'same' && !takesAll ? undefined : (filesIn(old) ?? (hasCertificate ? usual : undefined));
   let tls = named ?? inherited;
   if (tls !== undefined) {
     // Operators have pinned the certificate of the backup, and not the one that setup made for another peer.
-    const isDisplaced = hasCertificate && occupant === 'other' && tls.cert === wizards.cert;
+    const isDisplaced = hasCertificate && occupant === 'other' && tls.cert === usual.cert;
     if (isDisplaced || certificateFault(tls.cert, tls.key) !== undefined) {
       if (!hasCertificate) makeCertificate(work, { ...old, ...host.env }, notes);
       // An archive never chooses a path to write to.
-      if (named === undefined && tls.cert !== wizards.cert) {
+      if (named === undefined && tls.cert !== usual.cert) {
         notes.push(
-          `the certificate was restored to ${wizards.cert}. On the original host, its path was ${tls.cert}.`,
+          `the certificate was restored to ${usual.cert}. On the original host, its path was ${tls.cert}.`,
         );
       }
-      tls = named ?? wizards;
+      tls = named ?? usual;
       for (const part of ['cert', 'key'] as const)
         files.push({ path: tls[part], content: readFileSync(join(work, TLS[part])), mode: 0o600 });
     }
-    if (named === undefined) Object.assign(changes, { API_TLS_CERT: tls.cert, API_TLS_KEY: tls.key });
+    if (named === undefined && filesIn(old) !== undefined)
+      Object.assign(changes, { API_TLS_CERT: tls.cert, API_TLS_KEY: tls.key });
   }
 
   const text =

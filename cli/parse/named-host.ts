@@ -5,10 +5,9 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import type { Client } from '../client/client.ts';
-import { secured } from '../client/exchange.ts';
 import { resolvePeer } from '../client/resolve.ts';
 import { meetAgent } from '../client/stranger.ts';
-import { normaliseUrl } from '../client/target.ts';
+import { normaliseUrl, protectedUrl } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
@@ -22,7 +21,7 @@ const keyOwner = (context: Context): Promise<string | undefined> =>
   orUnknown(async () => readPeerKey(join(readAgentSettings(context.env).dataDir, 'peer.key'))?.peerId);
 
 const peerAt = (context: Context, input: Input, url: string): Promise<string | undefined> =>
-  orUnknown(async () => (await meetAgent(context, input, secured(url), url)).identity.peer_id);
+  orUnknown(async () => (await meetAgent(context, input, protectedUrl(url))).identity.peer_id);
 
 /** A user who cannot read the key asks the agent. */
 const ownId = async (context: Context, input: Input): Promise<string | undefined> =>

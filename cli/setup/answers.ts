@@ -4,7 +4,7 @@ import type { BranchReach } from '../../events/sites.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
 import type { Context } from '../context.ts';
-import { type TlsAnswer, tlsFiles } from './certificate.ts';
+import type { TlsAnswer } from './certificate.ts';
 
 export type OnFailure = 'direct' | 'reject';
 export type Transport = 'tcp' | 'kcp' | 'auto';
@@ -45,7 +45,7 @@ export interface Answers {
   readonly tunnelPort?: number | undefined;
   /** Undefined: they stay as they are. */
   readonly uplinks?: Declared | undefined;
-  /** Null: plain HTTP, or TLS as it is configured already. */
+  /** Null: the agent's own certificate, or the one that is configured already. */
   readonly tls?: TlsAnswer | null;
   /** No other cluster may add this first host. */
   readonly closed?: boolean;
@@ -121,17 +121,19 @@ export interface ServiceAnswer {
 }
 
 /** The settings of the agent that follow from the plan. */
-export function settingsOf(
-  { parent, tls, address, tproxyPort, tunnelPort }: Plan,
-  configDir: string,
-): Readonly<Record<string, string>> {
-  const files = tls && tlsFiles(tls, configDir);
+export function settingsOf({
+  parent,
+  tls,
+  address,
+  tproxyPort,
+  tunnelPort,
+}: Plan): Readonly<Record<string, string>> {
   return {
     PARENT_INTERFACE: parent,
     ...(address && { ADVERTISE_ADDRESS: address }),
     ...(tproxyPort && { ADVERTISE_TPROXY_PORT: String(tproxyPort) }),
     ...(tunnelPort && { ADVERTISE_TUNNEL_PORT: String(tunnelPort) }),
-    ...(files && { API_TLS_CERT: files.cert, API_TLS_KEY: files.key }),
+    ...(tls?.cert && { API_TLS_CERT: tls.cert, API_TLS_KEY: tls.key }),
   };
 }
 

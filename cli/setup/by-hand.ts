@@ -42,9 +42,7 @@ export function equivalentCommands(
         : `install -D -m 0644 ${root} ${to}`,
     );
   }
-  const settings = Object.entries(settingsOf(plan, configDir)).map(
-    ([key, value]) => `${key}=${shellWord(value)}`,
-  );
+  const settings = Object.entries(settingsOf(plan)).map(([key, value]) => `${key}=${shellWord(value)}`);
   commands.push(
     unit ? `arctic agent install --set ${settings.join(' --set ')}` : `${settings.join(' ')} arctic agent &`,
   );

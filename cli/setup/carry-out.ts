@@ -13,7 +13,6 @@ import { Failure, Refusal, toFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import { findIssuer } from '../members/hint.ts';
 import { untilJoined } from '../members/joining.ts';
-import { parseMember } from '../parse/address.ts';
 import { routeNotes } from '../text/local-networks.ts';
 import { overallStatus, readStatus } from '../text/service-status.ts';
 import {
@@ -25,7 +24,6 @@ import {
   type Work,
 } from './answers.ts';
 import { startInBackground, untilTrue } from './background.ts';
-import { selfSign, tlsFiles } from './certificate.ts';
 import { installAgent, installFiles, RESTART_NOTE, systemctl, unitIsActive } from './install.ts';
 import { provideLicense } from './license.ts';
 import { destinationsOf } from './service-interview.ts';
@@ -38,12 +36,7 @@ const APPLY_LIMIT_MS = 30_000;
 /** Every step looks first whether it was done already, so that a second run only does what is left. */
 export async function installHost(work: Work, plan: Plan): Promise<void> {
   const { context, settings, did } = work;
-  if (plan.tls === 'self-signed') {
-    const files = tlsFiles(plan.tls, work.configDir);
-    if (selfSign(files, parseMember(work.env['ADVERTISE_ADDRESS'] ?? '')?.host))
-      did(`created the certificate ${files.cert}`);
-  }
-  const options = { root: '', settings: { ...settings, ...settingsOf(plan, work.configDir) } };
+  const options = { root: '', settings: { ...settings, ...settingsOf(plan) } };
   const steps = work.unit
     ? installAgent({ ...options, manPage: await context.manPage() })
     : installFiles(options);

@@ -25,23 +25,13 @@ import {
 import { askUplinks, flaggedUplinks } from './uplinks.ts';
 import { checkedFlag, pathOf, refuseFlag, type World } from './world.ts';
 
-function flaggedTls({ input, running, settings, canSelfSign }: World): TlsAnswer | null | undefined {
+function flaggedTls({ input, running, settings }: World): TlsAnswer | undefined {
   const [cert, key] = [pathOf(input.text('tls-cert')), pathOf(input.text('tls-key'))];
-  const files = (cert ?? key) !== undefined;
-  const isPlain = input.toggle('tls') === false;
-  if (isPlain && settings.tls !== undefined)
-    refuseFlag(
-      'no-tls',
-      "the agent is already configured with a TLS certificate. To use plain HTTP, remove API_TLS_CERT and API_TLS_KEY from the agent's settings.",
-    );
-  if (!files && !input.flag('tls-self-signed')) return isPlain ? null : undefined;
-  const flag = files ? 'tls-cert' : 'tls-self-signed';
-  if (isPlain) throw usageFailure(`--no-tls and --${flag} contradict each other; give one of them.`);
+  if ((cert ?? key) === undefined) return undefined;
+  const flag = 'tls-cert';
   if (running && settings.tls === undefined)
-    refuseFlag(flag, 'the agent is running without TLS; stop it, then run setup again.');
-  if (!files) return canSelfSign ? 'self-signed' : refuseFlag(flag, 'the program openssl is not installed.');
-  if (cert === undefined || key === undefined || input.flag('tls-self-signed'))
-    throw usageFailure('give both --tls-cert and --tls-key, or --tls-self-signed alone.');
+    refuseFlag(flag, 'the agent is running with its own certificate; stop it, then run setup again.');
+  if (cert === undefined || key === undefined) throw usageFailure('give both --tls-cert and --tls-key.');
   const fault = certificateFault(cert, key);
   return fault === undefined ? { cert, key } : refuseFlag(flag, fault);
 }
@@ -100,18 +90,17 @@ function flagged(world: World, saved: Answers): Answers {
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 
-async function askTls({ canSelfSign }: World, asker: Asker): Promise<TlsAnswer | null> {
+async function askTls(asker: Asker): Promise<TlsAnswer | null> {
   const choice = await asker.choose({
-    flag: 'tls',
-    message: 'TLS for the API',
-    help: "TLS protects the credentials that operators send to this agent's API. Traffic between peers is always encrypted, with or without TLS.",
+    flag: 'tls-cert',
+    message: 'Certificate of the API',
+    help: "TLS protects the credentials that operators send to this agent's API. Members and the CLI trust either certificate. Browsers warn about a self-signed one.",
     choices: [
-      ...(canSelfSign ? [{ name: 'a self-signed certificate', value: 'self-signed' }] : []),
+      { name: 'a self-signed certificate', value: 'self-signed' },
       { name: 'a certificate and key on this host', value: 'files' },
-      { name: 'none: plain HTTP', value: 'none' },
     ],
   });
-  if (choice !== 'files') return choice === 'self-signed' ? choice : null;
+  if (choice !== 'files') return null;
   const check = (text: string) => certificateFault(pathOf(text));
   const cert = pathOf(await asker.text({ flag: 'tls-cert', message: 'Certificate file, in PEM', check }));
   const key = await asker.text({
@@ -206,7 +195,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     case 'uplinks':
       return { uplinks: await askUplinks(world, asker) };
     case 'tls':
-      return { tls: await askTls(world, asker) };
+      return { tls: await askTls(asker) };
     case 'reach':
       return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
     case 'nextClients':

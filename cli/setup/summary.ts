@@ -31,7 +31,6 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
   const { standing, interfaces, hostName } = world;
   const advertised = splitAddress(world.settings.advertiseAddress ?? ':').host;
   const seenOn = interfaceWith(world, joining?.welcome?.seen ?? advertised);
-  const selfSigned = standing === undefined && mayChooseTls(world) && world.canSelfSign;
   const isFirst = joining === null && !standing?.others;
   const parent = answers.parent ?? (seenOn ?? interfaces[0])?.name ?? '';
   const reach = answers.reach === undefined ? ownNetworks(world, parent) : answers.reach;
@@ -44,7 +43,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     ...(answers.tproxyPort && { tproxyPort: answers.tproxyPort }),
     ...(answers.tunnelPort && { tunnelPort: answers.tunnelPort }),
     uplinks: answers.uplinks,
-    tls: answers.tls !== undefined ? answers.tls : selfSigned ? 'self-signed' : null,
+    tls: answers.tls ?? null,
     closed: answers.closed === true,
     reach: isFirst ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
@@ -248,8 +247,6 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   const { joining, tls } = plan;
   const alone = !standing?.others;
   const member = joining?.welcome ? `${joining.welcome.name} at ${joining.address}` : joining?.address;
-  const api =
-    tls === 'self-signed' ? 'HTTPS, with a self-signed certificate' : tls && `HTTPS, with ${tls.cert}`;
   const exitDown = plan.onFailure === 'direct' ? 'traffic is bypassed, NOT encrypted' : 'traffic is rejected';
   const isFirst = alone && joining === null;
   const hasService = offersService(world, plan);
@@ -271,7 +268,7 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     ...addressLines(world, plan, isFirst),
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
-    mayChooseTls(world) && line('tls', 'API', api ?? 'plain HTTP'),
+    mayChooseTls(world) && line('tls', 'API', `HTTPS, with ${tls?.cert ?? 'a self-signed certificate'}`),
     invitesEntry && line('reach', 'Next host', roleLine(plan.reach)),
     invitesEntry &&
       plan.reach &&

@@ -27,7 +27,6 @@ export interface World {
   readonly now: number;
   readonly unit: boolean;
   readonly running: boolean;
-  readonly canSelfSign: boolean;
   /** Undefined: this host is to be bootstrapped. */
   readonly standing: Standing | undefined;
   /** The interfaces of these networks that a firewall keeps from the others, as it does with guests. None if setup need not open it. */

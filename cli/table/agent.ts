@@ -35,6 +35,12 @@ export const AGENT: Group = {
             'Mark the routing rules that a killed agent left behind, so that an older version of Arctic can clean them up. Run this before a downgrade.',
         },
         {
+          name: 'make-certificate',
+          type: 'boolean',
+          summary:
+            "Create api.crt and api.key in CONFIG_DIR unless the certificate exists, then exit. The systemd unit runs this, because its agent can't write there.",
+        },
+        {
           name: 'load-guard',
           type: 'boolean',
           summary:

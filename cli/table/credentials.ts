@@ -37,7 +37,7 @@ export const CREDENTIALS: Group = {
           summary:
             'Permissions of the new credential (default: the same as your own). The scopes are admin, ' +
             'peers.read, peers.write, services.read, services.write, credentials.read, credentials.write, ' +
-            'audit.read and history.read.',
+            'audit.read, history.read and cluster.sync.',
         },
         {
           name: 'update-config',
@@ -62,6 +62,31 @@ export const CREDENTIALS: Group = {
       ],
       json: { anyOf: [{ api: 'NewCredential' }, { api: 'NewCredential', without: ['client_secret'] }] },
       load: async () => (await import('../commands/credentials.ts')).create,
+    },
+    {
+      name: 'credentials token',
+      summary: 'Print an access token of your credential, for curl or a script.',
+      description:
+        'The token is valid on every full member for one hour. Only a token with the single scope ' +
+        'cluster.sync may be sent to another host in plain HTTP. The agent revokes any other.',
+      flags: [
+        {
+          name: 'scopes',
+          type: 'list',
+          value: 'A,B',
+          summary: 'Permissions of the token (default: cluster.sync).',
+        },
+      ],
+      examples: [
+        { line: 'arctic credentials token', says: 'a token that can only trigger a sync' },
+        {
+          line: 'arctic credentials token --scopes services.read',
+          says: 'a token for HTTPS that reads services',
+        },
+      ],
+      refuses: ['peer'],
+      json: { api: 'TokenAnswer' },
+      load: async () => (await import('../commands/credentials.ts')).token,
     },
     {
       name: 'credentials rename',

@@ -124,15 +124,10 @@ export const SETUP_FLAGS = [
     summary: 'Metered uplinks to use only when all active uplinks have failed.',
   },
   {
-    name: 'tls-self-signed',
-    type: 'boolean',
-    summary: 'Serve the API with a new self-signed certificate; needs openssl.',
-  },
-  {
     name: 'tls-cert',
     type: 'text',
     value: 'FILE',
-    summary: 'Serve the API with this certificate (PEM).',
+    summary: 'Serve the API with this certificate (PEM) instead of a self-signed one.',
     completes: 'file',
   },
   {
@@ -142,7 +137,6 @@ export const SETUP_FLAGS = [
     summary: 'Private key (PEM) for the certificate in --tls-cert.',
     completes: 'file',
   },
-  { name: 'tls', negated: true, type: 'boolean', summary: 'Serve the API as plain HTTP.' },
   { name: 'first', type: 'boolean', summary: 'This is the first peer of a new cluster.' },
   {
     name: 'closed',

@@ -18,6 +18,7 @@ export const SETUP: Group = {
         'use flags to change them. The exit code is 6 if the host was set up but its site or service does not ' +
         'work.',
       flags: SETUP_FLAGS,
+      retiredFlags: ['tls-self-signed', 'no-tls'],
       examples: [
         { line: 'arctic setup', says: 'the first host' },
         { line: 'arctic setup --join TOKEN', says: 'each additional host' },

@@ -16,6 +16,7 @@ export const Scope = Type.Union([
   ...ReleasedScope.anyOf,
   Type.Literal('audit.read'),
   Type.Literal('history.read'),
+  Type.Literal('cluster.sync'),
 ]);
 
 export const Credential = Type.Object(
@@ -56,6 +57,16 @@ export const CredentialRotated = Type.Object(
 export const CredentialNamed = Type.Object({ name: NameField }, { additionalProperties: false });
 export const CredentialRevoked = Type.Object({}, { additionalProperties: false });
 export const CredentialUsed = Type.Object({ client_id: ClientIdField }, { additionalProperties: false });
+
+export const TokenRevoked = Type.Object(
+  {
+    /** The claim `jti`, which is no secret. */
+    token_id: Type.String({ maxLength: 60 }),
+    expires_at_ms: Type.Integer({ minimum: 0 }),
+    reason: Type.String({ maxLength: 60, examples: ['signed out', 'sent in plain HTTP'] }),
+  },
+  { additionalProperties: false },
+);
 
 const Attempts = Type.Integer({
   minimum: 1,

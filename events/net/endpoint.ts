@@ -1,4 +1,4 @@
-/** What an API speaks: TLS with API_TLS_CERT, else plain HTTP. A port with TLS answers only public probes in plain. */
+/** Every agent announces `https`. One of 1.11 without a certificate announces `http`. */
 export type Scheme = 'http' | 'https';
 
 /** Of a peer, by the first of its endpoints. */
@@ -7,3 +7,6 @@ export const schemeOf = (endpoints: readonly string[]): Scheme =>
 
 /** The `host:port` of an endpoint. */
 export const authorityOf = (endpoint: string): string => endpoint.replace(/^https?:\/\//, '');
+
+/** The same address, asked over TLS. */
+export const secured = (endpoint: string): string => endpoint.replace(/^http:/, 'https:');

@@ -254,6 +254,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'credential.rotated': (d, entity, name) =>
     `secret of ${name(entity)} rotated; the previous one is accepted until ${time(d.previous_valid_until_ms)}`,
   'credential.revoked': (_, entity, name) => `credential ${name(entity)} revoked`,
+  'token.revoked': (d, entity, name) => `a token of ${name(entity)} revoked: ${d.reason}`,
+  'token.revoked_locally': (d, entity, name) =>
+    `a token of ${name(entity)} revoked on this host: ${d.reason}`,
   'history.rewound': (d) =>
     `history rewound at ${utcText(d.at)}: dropped ${count(d.changes, 'change')} ${d.dropped_by === 'host' ? 'on the rewinding host' : 'on the other hosts'}, ` +
     `from event ${d.abandons[0]?.seq} on${reasonSuffix(d.reason)}`,

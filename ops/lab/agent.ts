@@ -21,7 +21,7 @@ export interface AgentOptions {
   readonly program?: readonly string[];
   /** Runs it as systemd would with FileDescriptorStoreMax=, so that `restartAgent` keeps its connections. */
   readonly descriptorStore?: boolean;
-  /** Its settings name a certificate, so `request` speaks HTTPS. */
+  /** `request` speaks HTTPS. It does so by default if the settings name a certificate. */
   readonly tls?: boolean;
   /** False: return as soon as the process runs, for starts that are meant to fail. */
   readonly wait?: boolean;
@@ -132,22 +132,23 @@ export async function startLabAgent(
   );
   const process = lab.spawn(host.name, agentCommand(env, options.program && [...options.program]), env);
 
+  const tls = options.tls ?? 'API_TLS_CERT' in env;
   const agent: LabAgent = {
     host,
     process,
     dataDir,
     configDir,
     apiPort,
-    url: `${options.tls ? 'https' : 'http'}://127.0.0.1:${apiPort}`,
+    url: `${tls ? 'https' : 'http'}://127.0.0.1:${apiPort}`,
     address,
     async request(method, path, request) {
-      const client = await lab.http(host.name, '127.0.0.1', apiPort, options.tls);
+      const client = await lab.http(host.name, '127.0.0.1', apiPort, tls);
       return onceSettled(
         () => client.request(method, path, request),
         ({ status, text }) => (status === 503 ? text : ''),
       );
     },
-    client: () => lab.http(host.name, '127.0.0.1', apiPort, options.tls),
+    client: () => lab.http(host.name, '127.0.0.1', apiPort, tls),
     stop: () => process.stop(),
     kill: (signal) => process.kill(signal),
   };

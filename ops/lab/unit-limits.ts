@@ -2,6 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { shellWord } from '../../events/text/shell-word.ts';
+import { arcticCommand } from './agent.ts';
 import { compileTool } from './build-tools.ts';
 
 const UNIT = new URL('../systemd/arctic.service', import.meta.url);
@@ -47,7 +49,7 @@ const NEED_SYSTEMD =
   /^(SystemCall\w*|Protect(KernelLogs|Proc|Hostname|Clock)|Device\w+|RemoveIPC|Restrict(Realtime|SUIDSGID))$/;
 
 /** The lab runs `prepare`. The other two outlive the start or write to /etc, and are tried under systemd. */
-const SCRIPTS = /^-?\+\/bin\/sh \S+\/(account\.sh (prepare|watch)|older-agent\.sh install)$/;
+const SCRIPTS = /^-?\+\/bin\/sh \S+\/(account\.sh (prepare .+ agent|watch)|older-agent\.sh install)$/;
 
 /** Runs in a mount namespace, with a /run and a /dev/net/tun of its own: `prepare` changes both. */
 const PREPARE = `script=$1 confine=$2 families=$3; shift 3
@@ -55,7 +57,7 @@ const PREPARE = `script=$1 confine=$2 families=$3; shift 3
   mount -t tmpfs none /run
   mount -t tmpfs -o mode=755 none /dev/net; mknod /dev/net/tun c 10 200
   export ARCTIC_TLS_COPIES=/run/arctic
-  USER=${LAB_USER} sh "$script" prepare
+  USER=${LAB_USER} sh "$script" prepare ${arcticCommand().map(shellWord).join(' ')} agent
   runtime=\${ARCTIC_RUNTIME_DIR:-/run/arctic-agent}
   mkdir -p "$runtime"; chown -R ${LAB_USER}:${LAB_USER} "$runtime"
   exec "$confine" "$families" "$runtime:$DATA_DIR:$CONFIG_DIR/guard:$CONFIG_DIR/recovery.token" "$@"`;

@@ -9,8 +9,8 @@ import { runInRoot, toolsRoot } from './debian-root.ts';
 import { cached, run } from './steps.ts';
 import { put, type Tree } from './tree.ts';
 
-/** The libraries of Node, the programs of bin/arctic, and openssl for setup's certificate. */
-const PACKAGES = ['base-files', 'libstdc++6', 'dash', 'coreutils', 'openssl'];
+/** The libraries of Node, and the programs of bin/arctic. */
+const PACKAGES = ['base-files', 'libstdc++6', 'dash', 'coreutils'];
 
 /** One volume holds the data, the settings, the command line's credentials and temporary files. */
 const STATE = '/var/lib/arctic';

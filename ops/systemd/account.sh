@@ -1,7 +1,7 @@
 #!/bin/sh
 # Gives the unit's user the files that the agent needs. The unit runs this script as root, outside its sandbox.
 #   check     prints why the directories cannot be divided between root and that user, if they cannot
-#   prepare   before the agent starts
+#   prepare   before the agent starts; the further arguments are the agent's command
 #   watch     after the start: repeats the part of `prepare` that follows later changes, until the unit stops
 set -eu
 umask 077
@@ -77,8 +77,8 @@ copy_file() {
 }
 
 refresh() {
-  copy_file "${API_TLS_CERT:-}" API_TLS_CERT
-  copy_file "${API_TLS_KEY:-}" API_TLS_KEY
+  copy_file "${API_TLS_CERT:-$config/api.crt}" API_TLS_CERT
+  copy_file "${API_TLS_KEY:-$config/api.key}" API_TLS_KEY
   # Trust roots are public keys. The lists of netfilter appear with their modules, and show what CAP_NET_ADMIN can read anyway.
   find "$config/trust-roots" /proc/net/ip_tables_names /proc/net/ip6_tables_names /proc/net/netfilter/nfnetlink_queue -maxdepth 1 \
     \( -path '/proc/*' ! -gid "$gid" -exec chgrp "$gid" {} + \) -o \
@@ -97,6 +97,9 @@ case $1 in
     lend_data
     lend_guard
     lend_token
+    # Not at the installation, because every host that is made from one image would have the same key.
+    shift
+    if [ $# -gt 0 ] && [ -z "${API_TLS_CERT:-}" ] && [ ! -e "$config/api.crt" ]; then "$@" --make-certificate || true; fi
     # udev gives the device this mode, but a container may have no udev. A tunnel still needs CAP_NET_ADMIN.
     find /dev/net/tun ! -perm -o+rw -exec chmod a+rw {} + 2>/dev/null || true
     install -d -m 750 -g "$gid" "$copies"

@@ -21,7 +21,6 @@ export const GATE_LIST: readonly string[] = [
     'e2e/release',
     'admission.long',
     'backup.long',
-    'certificate.long',
     'chain.long',
     'history.long',
     'large-writes.long',

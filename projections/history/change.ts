@@ -108,7 +108,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'site.link_set',
     ],
   ],
-  ['1.11.0', 195_747_214, ['network.released']],
+  ['1.11.0', 195_747_214, ['network.released', 'token.revoked']],
 ];
 
 const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(

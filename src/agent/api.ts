@@ -2,10 +2,9 @@
 
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { Server as TlsServer } from 'node:tls';
 import { Agent as HttpAgent, Pool } from 'undici';
 import { rejectingServices } from '../../projections/verdict/facts.ts';
-import { tlsOptionsOf } from '../api/http/tls-options.ts';
+import { overTls } from '../api/auth/over-tls.ts';
 import { createApi } from '../api/server.ts';
 import { isMember } from '../commands/peers.ts';
 import { isHeldEndpoint } from '../gossip/held/endpoint.ts';
@@ -16,7 +15,6 @@ import { createLineTester } from '../line-test/tester.ts';
 import type { Measurements } from '../measurements/contract.ts';
 import { acknowledgedBytes, descriptorOf } from '../native/acknowledged-bytes.ts';
 import type { Paths } from '../paths/contract.ts';
-import { watchCertificate } from './certificate.ts';
 import type { Core } from './core.ts';
 import type { Decisions } from './decisions.ts';
 import type { Enforcement } from './enforcement.ts';
@@ -53,7 +51,7 @@ export function wireApi(
   pair: Pair,
 ) {
   const { platform, settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
-  const { identity, log, projections, views, recovery, rootsPath, trustRoots } = core;
+  const { identity, log, projections, views, recovery, rootsPath, trustRoots, tls } = core;
   const { held } = gossip;
   /** A forwarded request holds an operator's token, so a limited member's certificate must not pass for a full one's. */
   function dispatcherTo(role: 'limited' | undefined): HttpAgent {
@@ -68,7 +66,7 @@ export function wireApi(
           ),
     });
     const dispatcher = new HttpAgent({
-      connect: held?.connector(connect) ?? connect,
+      connect: overTls(held?.connector(connect) ?? connect),
       // A request on a connection that has lost its NAT mapping or its uplink hangs. Only a new connection is known to be alive.
       factory: (origin, options) =>
         new Pool(origin, {
@@ -85,7 +83,6 @@ export function wireApi(
   }
   const [dispatcher, limitedDispatcher] = [dispatcherTo(undefined), dispatcherTo('limited')];
   const logLevel = createLogLevel(logger, settings.logLevel, clock);
-  const tls = settings.tls && { ...settings.tls };
   const lineTester = createLineTester(
     {
       addon: sockets.addon,
@@ -174,15 +171,12 @@ export function wireApi(
   });
   engine.onProved((remoteAddress) => api.vouch({ remoteAddress }));
   held?.serveWith((socket) => server.emit('connection', socket));
-  if (tls !== undefined && server instanceof TlsServer)
-    undo.add(
-      'certificate',
-      watchCertificate(tls, core, (renewed) => {
-        server.setSecureContext(tlsOptionsOf(renewed));
-        // The API's health conditions read it there.
-        Object.assign(tls, renewed);
-        announceCertificate(renewed.cert);
-      }),
-    );
+  undo.add(
+    'certificate',
+    platform.watchCertificate(tls, core, (renewed) => {
+      api.useCertificate(renewed);
+      announceCertificate(renewed.cert);
+    }),
+  );
   return api;
 }

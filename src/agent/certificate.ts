@@ -1,11 +1,32 @@
 import type { Logger } from 'pino';
 import type { Clock } from '../../events/clock.ts';
-import { readTlsFiles, type TlsFiles } from '../settings.ts';
+import { ArcticError } from '../../events/errors.ts';
+import { ensureCertificate, newCertificate, ownCertificatePaths } from '../identity/own-certificate.ts';
+import { readTlsFiles, type Settings, type TlsFiles } from '../settings.ts';
 
 /** Two polls and the unit's copy of the files (ops/systemd/account.sh) take 30 s at most. */
 const POLL_MS = 10_000;
 
 const isSame = (a: TlsFiles, b: TlsFiles): boolean => a.cert.equals(b.cert) && a.key.equals(b.key);
+
+/** The certificate of the settings, or else the host's own. Unusable files of the latter never keep a gateway from starting. */
+export function loadCertificate(
+  { tls, tlsCopies: copies, configDir, advertiseAddress }: Settings,
+  { clock, logger }: { readonly clock: Pick<Clock, 'now'>; readonly logger: Pick<Logger, 'info' | 'warn'> },
+): TlsFiles {
+  if (tls !== undefined) return { ...tls };
+  const paths = ownCertificatePaths(configDir);
+  try {
+    if (ensureCertificate(paths, advertiseAddress, clock.now()))
+      logger.info({ path: paths.certPath }, 'created a certificate for the API');
+    return readTlsFiles(paths.certPath, paths.keyPath, copies);
+  } catch (error) {
+    if (!(error instanceof ArcticError)) throw error;
+    logger.warn({ reason: error.message }, 'the API uses a temporary certificate until the agent stops');
+    const { cert, key } = newCertificate(advertiseAddress, clock.now());
+    return { ...paths, copies, cert: Buffer.from(cert), key: Buffer.from(key) };
+  }
+}
 
 /**
  * Calls `renew` when the files hold another valid pair at two polls in a row: a tool may still be appending the chain at the

@@ -18,6 +18,7 @@ import { releaseRouting } from '../reconcilers/release-routing.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
 import { createActivity } from './activity.ts';
+import { loadCertificate } from './certificate.ts';
 import { createDamper } from './damper.ts';
 import { loadIdentity } from './identity.ts';
 import type { Platform } from './platform.ts';
@@ -122,6 +123,7 @@ export async function openCore(
     projections,
     views,
     recovery,
+    tls: loadCertificate(settings, { clock, logger }),
     isClone,
     record,
     writerClock,

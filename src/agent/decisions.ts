@@ -14,7 +14,7 @@ export type Decisions = ReturnType<typeof wireDecisions>;
 
 export function wireDecisions(
   core: Core,
-  { gossip, location, uplinks, scheme, advertise }: Peering,
+  { gossip, location, uplinks, advertise }: Peering,
   networks: () => readonly LocalNetwork[],
 ) {
   const { settings, logger, undo, writerClock: clock, random, ids, version } = core;
@@ -37,7 +37,7 @@ export function wireDecisions(
     {
       peerId: identity.peerId,
       version,
-      scheme,
+      scheme: 'https',
       ports: settings.advertisePorts,
       advertised: settings.advertiseAddress === undefined ? undefined : advertise(),
     },

@@ -36,15 +36,14 @@ export async function wirePeering(
 ) {
   const { platform, settings, logger, undo, clock, random, version, addon, kernel } = core;
   const { identity, log, projections, views, licenseTrust } = core;
-  const scheme: 'http' | 'https' = settings.tls === undefined ? 'http' : 'https';
   const advertise = () => {
     const address = location.address();
-    return { address, endpoints: [`${scheme}://${address}`], ports: settings.advertisePorts };
+    return { address, endpoints: [`https://${address}`], ports: settings.advertisePorts };
   };
 
   const report: Report = (level, message, fields) => logger[level](fields ?? {}, message);
   const fingerprintOf = (pem: Buffer) => new X509Certificate(pem).fingerprint256;
-  let certificate = settings.tls && fingerprintOf(settings.tls.cert);
+  let certificate = fingerprintOf(core.tls.cert);
   const addresses: PeerAddresses = wirePeerAddresses(core, {
     listed: (peer) => gossip.dataEndpoints(peer),
     uplinks: () => uplinks.state(),
@@ -187,7 +186,6 @@ export async function wirePeering(
     standbys,
     tunnel,
     advertise,
-    scheme,
     sockets,
     /** Members trust the certificate that this host named in its last handshake. */
     announceCertificate(pem: Buffer): void {

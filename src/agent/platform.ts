@@ -16,6 +16,7 @@ import { createKernel } from '../kernel/kernel.ts';
 import { openMarked } from '../kernel/marked-connector.ts';
 import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
+import { watchCertificate } from './certificate.ts';
 import { holdGapTable } from './gap-keeper.ts';
 import { boundHeapGrowth } from './heap.ts';
 import { measureProcess } from './process-metrics.ts';
@@ -39,6 +40,7 @@ export const LINUX = {
 
   openMarked,
   listen,
+  watchCertificate,
   pathMtu,
 
   createTproxyEngine,

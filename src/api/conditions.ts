@@ -17,7 +17,6 @@ import type { ServiceView, Views } from '../../projections/views.ts';
 import { liveLock } from '../commands/cluster.ts';
 import { absenceOf, isMember, setAsideReason } from '../commands/peers.ts';
 import { ownRoleOf } from '../health/advice.ts';
-import { certificateFacts } from '../health/certificate.ts';
 import { isRecent } from '../health/conditions/of-facts.ts';
 import type {
   AgentFacts,
@@ -84,16 +83,12 @@ function licenseFacts(context: ApiContext): LicenseFacts | null {
 
 /** What this agent knows of its own health, for the table of conditions. Does not look at the kernel: that is drift's. */
 export function factsOf(context: ApiContext): Facts {
-  const { views, clock, options, identity } = context;
+  const { views, clock, identity } = context;
   const readiness = readinessFacts(context);
   const traffic = context.traffic.stats();
   const common: Facts = {
     ...readiness,
-    api: {
-      bind: options.host,
-      tls: options.tls !== undefined,
-      certificate: options.tls && certificateFacts(options.tls.cert),
-    },
+    api: { certificate: { expiresAt: Date.parse(context.certificate().validTo) } },
     measurementFault: context.measurements.fault() ?? null,
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
     ...(context.lockedSysctls && { lockedSysctls: context.lockedSysctls() }),

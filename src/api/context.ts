@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type {
   FastifyBaseLogger,
@@ -21,6 +22,7 @@ import type { Tokens } from '../identity/tokens.ts';
 import type { CredentialUse } from './auth/credential-use.ts';
 import type { SeriesLimit } from './auth/member-metrics.ts';
 import type { Refusals } from './auth/refusals.ts';
+import type { Revocations } from './auth/revocations.ts';
 import { expectedOf, fenceOf, givenReason, idempotencyOf } from './http/preconditions.ts';
 import type { HeldBytes } from './limits/held-bytes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
@@ -68,6 +70,9 @@ export interface ApiContext extends ApiDeps {
   readonly views: Views;
   readonly directory: Directory;
   readonly tokens: Tokens;
+  readonly revocations: Revocations;
+  /** The one that the API serves now. */
+  certificate(): X509Certificate;
   readonly credentialUse: CredentialUse;
   readonly refusals: Refusals;
   /** One bound for all that arrives of senders who have proved nothing yet. */

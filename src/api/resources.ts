@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto';
 import { choiceOf } from '../../events/net/route-choice.ts';
 import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
 import { addedOfRoute } from '../../events/route-settings.ts';
@@ -32,9 +31,6 @@ import type { TunnelSide } from './ports.ts';
 import { servicesNow } from './verdicts.ts';
 
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
-
-const ownFingerprint = ({ options: { tls } }: ApiContext): string | null =>
-  tls === undefined ? null : new X509Certificate(tls.cert).fingerprint256;
 
 /** A peer that answers but receives nothing is not shown as active. */
 const shownOf = (observed: PeerObservation): PeerObservation =>
@@ -77,7 +73,7 @@ export function peerResource(context: ApiContext, peer: PeerView, seen = context
     version: peer.version,
     agent_version: isLocal ? context.options.version : (peer.agent_version ?? null),
     certificate: isLocal
-      ? ownFingerprint(context)
+      ? context.certificate().fingerprint256
       : peer.membership === 'member'
         ? observed.certificate
         : null,

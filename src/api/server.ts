@@ -1,7 +1,8 @@
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { createServer as createHttpServer, type Server } from 'node:http';
-import { createServer as createHttpsServer } from 'node:https';
+import type { Server } from 'node:http';
+import { createServer, type Server as HttpsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify, { type FastifyError, type RouteOptions } from 'fastify';
@@ -19,7 +20,9 @@ import { createCredentialUse } from './auth/credential-use.ts';
 import { createGatekeeper } from './auth/gatekeeper.ts';
 import { createSeriesLimit } from './auth/member-metrics.ts';
 import { oauthEndpoints } from './auth/oauth.ts';
+import { screenPlain } from './auth/plain-requests.ts';
 import { createRefusals } from './auth/refusals.ts';
+import { createRevocations } from './auth/revocations.ts';
 import { identifyServiceClients } from './auth/service-clients.ts';
 import { noteBody, noteLastSeq, requireSignedBody } from './auth/site-requests.ts';
 import { factsOf } from './conditions.ts';
@@ -52,9 +55,9 @@ import { wayBackEndpoints } from './handlers/way-back.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { helloOf } from './http/links.ts';
 import { serialiseFor } from './http/older-causes.ts';
-import { type SharedPort, screenPlain, sharePort } from './http/plain-http.ts';
 import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
+import { type SharedPort, sharePort } from './http/shared-port.ts';
 import { tlsOptionsOf } from './http/tls-options.ts';
 import { validatorCompiler } from './http/validation.ts';
 import { allowWriteBack } from './http/write-back.ts';
@@ -94,6 +97,8 @@ export interface Api {
   /** For the requests that pass Fastify by: CONNECT. */
   readonly vouch: Strangers['vouch'];
   readonly reportSharedAddress: ReturnType<typeof createAddressReporter>;
+  /** New connections get this certificate. */
+  useCertificate(tls: ApiOptions['tls']): void;
   /** Listens; gives where. Refuses with UNAVAILABLE, naming the port and its setting, when it cannot. */
   start(): Promise<{ readonly host: string; readonly port: number }>;
   /** Ends event streams, lets requests under way finish, and closes. */
@@ -104,6 +109,7 @@ export interface Api {
 export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen?: typeof listen }): Api {
   const { clock, ids, logger, log, identity, executor, projections } = deps;
   const { views } = projections;
+  let certificate = new X509Certificate(options.tls.cert);
   const context: ApiContext = {
     ...deps,
     options,
@@ -118,6 +124,8 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
           .list()
           .filter((peer) => (isMember(peer) && peer.role === undefined) || peer.id === identity.peerId),
     }),
+    revocations: createRevocations(deps),
+    certificate: () => certificate,
     credentialUse: createCredentialUse({ clock, log, executor, logger }),
     refusals: createRefusals({ clock, log, logger }),
     heldBytes: createHeldBytes(),
@@ -240,11 +248,15 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
       all: () => factsOf(context),
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),
     },
+    useCertificate(tls) {
+      (app.server as unknown as HttpsServer).setSecureContext(tlsOptionsOf(tls));
+      certificate = new X509Certificate(tls.cert);
+    },
     async start() {
       const { address, port } = await (deps.listen ?? listen)(app, options).catch((error: unknown) => {
         throw listenRefusal(options, error);
       });
-      logger.info({ address, port, tls: options.tls !== undefined }, 'the API is listening');
+      logger.info({ address, port }, 'the API is listening');
       return { host: address, port };
     },
     async stop() {
@@ -257,6 +269,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
       } finally {
         cancel();
         context.refusals.stop();
+        context.revocations.stop();
       }
     },
   };
@@ -304,14 +317,11 @@ function createFastify(
         connectionsCheckingInterval: CONNECTIONS_CHECK_MS,
       };
       // Fastify asks of a server what node:http and node:https share; only its types tell the two apart.
-      const server =
-        options.tls === undefined
-          ? createHttpServer(limits, handler)
-          : (createHttpsServer(
-              { ...limits, ...tlsOptionsOf(options.tls) },
-              screenPlain(handler),
-            ) as unknown as Server);
-      if (options.tls !== undefined) sharedPort = sharePort(server, clock, HEADERS_TIMEOUT_MS);
+      const server = createServer(
+        { ...limits, ...tlsOptionsOf(options.tls) },
+        screenPlain(context, handler),
+      ) as unknown as Server;
+      sharedPort = sharePort(server, clock, HEADERS_TIMEOUT_MS);
       limitConnections(server, { clock, warn: (fields, text) => logger.warn(fields, text) });
       return server;
     },

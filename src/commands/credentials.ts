@@ -40,7 +40,9 @@ export function decideCreateCredential(
   }
   const clientId = newClientId(context.ids);
   const data = { client_id: clientId, secret_hash: command.secretHash, license_id: license.license_id };
-  const released = scopes.filter((scope) => scope !== 'audit.read' && scope !== 'history.read');
+  const released = scopes.filter(
+    (scope) => scope !== 'audit.read' && scope !== 'history.read' && scope !== 'cluster.sync',
+  );
   const isNewer = released.length < scopes.length && !scopes.includes('admin');
   // Every member must be able to list and revoke it.
   const others = views.peers

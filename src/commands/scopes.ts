@@ -10,6 +10,7 @@ export const SCOPES = [
   'credentials.write',
   'audit.read',
   'history.read',
+  'cluster.sync',
 ] as const;
 export type Scope = (typeof SCOPES)[number];
 
@@ -43,3 +44,7 @@ export const covers = (held: readonly string[], wanted: Scope): boolean =>
   held.includes('admin') ||
   held.includes(wanted) ||
   (held.includes('history.read') && IN_HISTORY.includes(wanted));
+
+/** A token with these scopes can only trigger a sync, so it may cross a network in plain HTTP. */
+export const isSyncOnly = (held: readonly string[]): boolean =>
+  held.every((scope) => scope === 'cluster.sync');

@@ -10,7 +10,10 @@ export interface Asking {
 
 export interface Api {
   may(scope: string): boolean;
-  signOut(): void;
+  /** Drops the token from this tab. */
+  forget(): void;
+  /** Has the agent revoke the token. */
+  revoke(): Promise<void>;
   get<Path extends string>(path: Path, query?: Query, how?: Asking): Promise<AnswerTo<`GET ${Path}`>>;
   download(path: string, query: Query, how: Asking, fileName: string): Promise<void>;
 }
@@ -100,7 +103,15 @@ export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => voi
 
   const api: Api = {
     may: (wanted) => scopes.includes('admin') || scopes.includes(wanted),
-    signOut() {
+    async revoke() {
+      const response = await send('/v1/console/sign-outs', {
+        method: 'POST',
+        headers: { authorization: `Bearer ${access_token}` },
+        keepalive: true,
+      });
+      if (!response.ok && response.status !== 401) throw await refusal(response);
+    },
+    forget() {
       if (keptGrant()?.access_token === access_token) stored((storage) => storage.removeItem(storageKey()));
     },
     get: async (path, query = {}, how = {}) =>

@@ -11,7 +11,7 @@ const ENDED =
 function Console() {
   const [state, setState] = useState<{ api?: Api; error?: string }>();
   const end = (ended: Api, next: { error?: string }) => {
-    ended.signOut();
+    ended.forget();
     setState((now) => (now?.api === ended ? next : now));
   };
   const enter = (grant: ReturnType<typeof keptGrant>, otherwise: { error?: string } = {}) =>
@@ -29,7 +29,14 @@ function Console() {
   }, []);
   if (state === undefined) return null;
   const { api, error } = state;
-  if (api !== undefined) return <Shell api={api} onSignOut={() => end(api, {})} />;
+  const signOut = (ended: Api) => {
+    end(ended, {});
+    ended.revoke().catch((cause) => {
+      const error = `You are signed out, but the token stays valid for up to an hour. ${messageOf(cause)}`;
+      setState((now) => (now?.api ? now : { error }));
+    });
+  };
+  if (api !== undefined) return <Shell api={api} onSignOut={() => signOut(api)} />;
 
   const submit = (form: FormData) => {
     const field = (name: string) => String(form.get(name)).trim();
@@ -60,12 +67,6 @@ function Console() {
           Client secret
           <input name="secret" type="password" autocomplete="current-password" required />
         </label>
-        {!isSecureContext && (
-          <p class="problem">
-            This connection is not encrypted, so others on the network can read the secret. Use TLS or an SSH
-            tunnel.
-          </p>
-        )}
         <button type="submit" class="primary">
           Sign in
         </button>

@@ -583,17 +583,12 @@ export interface DatabaseFacts {
 }
 
 export interface ApiFacts {
-  readonly bind: string;
-  readonly tls: boolean;
-  /** Of the API; undefined without TLS. */
   readonly certificate: CertificateFacts | undefined;
 }
 
 export interface CertificateFacts {
   /** Milliseconds since the epoch. */
   readonly expiresAt: number;
-  /** It vouches for itself: every client has to be told to trust it. */
-  readonly selfSigned: boolean;
 }
 
 export interface LockFacts {

@@ -8,6 +8,8 @@ export interface RecoveryToken {
   readonly path: string;
   /** Constant time. */
   matches(candidate: string): boolean;
+  /** Replaces the token. The old one ends even if the file cannot be written. */
+  renew(): void;
 }
 
 const TOKEN_BYTES = 32;
@@ -27,11 +29,15 @@ function overwrite(path: string, text: string, refusal: unknown): void {
 
 /** Writes a new token over the last one (0600), so that a token seen once is worth one run of the agent. */
 export function createRecoveryToken(path: string, random: Random): RecoveryToken {
-  const token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('base64url');
-  try {
-    writePrivateFile(path, `${token}\n`, { replace: true });
-  } catch (error) {
-    overwrite(path, `${token}\n`, error);
+  let token = '';
+  function renew(): void {
+    token = Buffer.from(random.bytes(TOKEN_BYTES)).toString('base64url');
+    try {
+      writePrivateFile(path, `${token}\n`, { replace: true });
+    } catch (error) {
+      overwrite(path, `${token}\n`, error);
+    }
   }
-  return { path, matches: (candidate) => constantTimeEqual(candidate.trim(), token) };
+  renew();
+  return { path, renew, matches: (candidate) => constantTimeEqual(candidate.trim(), token) };
 }

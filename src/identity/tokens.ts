@@ -11,7 +11,7 @@ export const TOKEN_SECONDS = 3_600;
 const TOKEN_AUDIENCE = 'urn:tillered:arctic';
 const audienceOf = (peer: PeerId): string => `${TOKEN_AUDIENCE}:${peer}`;
 /** Tokens travel between hosts whose clocks differ; gossip tolerates the same. */
-const CLOCK_TOLERANCE_SECONDS = 60;
+export const CLOCK_TOLERANCE_SECONDS = 60;
 const MAX_TOKEN_LENGTH = 4_096;
 
 /** A member whose tokens are accepted. */

@@ -8,6 +8,7 @@ import { createSecret, hashSecret } from '../../identity/secrets.ts';
 import { type ApiContext, type App, emptyBody } from '../context.ts';
 import { consoleIsOff } from '../handlers/console.ts';
 import { strict } from '../schemas/fields.ts';
+import { bearerOf } from './plain-requests.ts';
 
 /** Time to copy a link into a browser and accept a certificate. */
 const LINK_MS = 300_000;
@@ -23,7 +24,8 @@ interface Link {
   readonly tokenEndsAt: number;
 }
 
-export function consoleLinkEndpoints(app: App, { clock, random, tokens, views, options }: ApiContext): void {
+export function consoleLinkEndpoints(app: App, context: ApiContext): void {
+  const { clock, random, tokens, revocations, views, options } = context;
   /** By the hash of the code, oldest first. */
   const links = new Map<string, Link>();
 
@@ -76,4 +78,13 @@ export function consoleLinkEndpoints(app: App, { clock, random, tokens, views, o
       });
     },
   );
+
+  app.post('/v1/console/sign-outs', async (request, reply) => {
+    await revocations.revoke(
+      await tokens.verify(bearerOf(request) ?? ''),
+      'signed out',
+      request.caller.address,
+    );
+    return reply.code(204).send();
+  });
 }

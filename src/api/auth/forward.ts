@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
 import { ArcticError, FORWARDING_POINTER } from '../../../events/errors.ts';
-import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
+import { secured } from '../../../events/net/endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { requireFeature } from '../../commands/features.ts';
@@ -128,7 +128,7 @@ export async function answerOf(
   const way = await context.peerSide.findWay(peer.id);
   const endpoints = endpointsOf(peer, way);
   const unreachable = (reason: string, cause?: unknown) => {
-    const message = `${WAY_TEXT[way.by] ?? `at ${endpoints.join(', ')}`}: ${reason}`;
+    const message = `${WAY_TEXT[way.by] ?? `at ${endpoints.map(secured).join(', ')}`}: ${reason}`;
     return new ArcticError(
       'UNAVAILABLE',
       `peer ${peer.id} (${peer.name}) could not be reached ${message}.`,
@@ -188,16 +188,12 @@ export async function answerOf(
   throw unreachable(reasonOf(failure), failure);
 }
 
+/** The dispatchers use TLS for each of them (over-tls.ts). */
 function endpointsOf(peer: PeerView, way: Way): readonly string[] {
   if (way.by === 'held' || way.by === 'member') return way.endpoints;
-  const scheme = schemeOf(peer.endpoints);
+  if (way.by === 'direct') return [way.endpoint];
   // The address may have been changed since the endpoints were given.
-  const recorded = [...new Set([...peer.endpoints, `${scheme}://${peer.address}`])];
-  if (way.by !== 'direct') return recorded;
-  // Gossip tries both schemes, but a token needs the recorded one.
-  const authority = authorityOf(way.endpoint);
-  const proven = recorded.filter((endpoint) => authorityOf(endpoint) === authority);
-  return proven.length > 0 ? proven : [`${scheme}://${authority}`];
+  return [...new Set([...peer.endpoints, `https://${peer.address}`])];
 }
 
 /** The whole of it, because a request that finds no peer at one endpoint is sent to the next. */
@@ -249,5 +245,7 @@ function reasonOf(error: unknown): string {
   if (error instanceof errors.ConnectTimeoutError) return 'connection timeout';
   if (error instanceof errors.HeadersTimeoutError) return 'it did not respond in time';
   if (codeOf(error) === 'ECONNREFUSED') return 'connection refused';
+  if (/^(ERR_SSL_(MISSING|WRONG_VERSION|PACKET_LENGTH)|EPROTO$)/.test(codeOf(error)))
+    return 'its API has no TLS, so the request was not sent. Upgrade its agent, or run the command on its host';
   return error instanceof Error ? error.message : String(error);
 }

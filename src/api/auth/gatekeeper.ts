@@ -12,7 +12,7 @@ import {
   revokedCredential,
 } from '../../commands/gate.ts';
 import { isMember } from '../../commands/peers.ts';
-import { covers, knownScopes, type Scope } from '../../commands/scopes.ts';
+import { covers, isSyncOnly, knownScopes, type Scope } from '../../commands/scopes.ts';
 import type { ApiContext, Caller } from '../context.ts';
 import { clientAddress, isLocal } from '../http/proxy.ts';
 import { badHeader, challenge, HttpRefusal } from '../http/refusal.ts';
@@ -22,6 +22,7 @@ import { operationOf } from '../schemas/operations.ts';
 import { forwardTo } from './forward.ts';
 import { HOP_HEADER, readHop } from './hop.ts';
 import { createOperatorCheck } from './operator-networks.ts';
+import { bearerOf } from './plain-requests.ts';
 import { askFullMember, createSiteDesk } from './site-requests.ts';
 
 export function lackingScope({ clientId, scopes }: Caller, scope: Scope): HttpRefusal {
@@ -195,8 +196,7 @@ export function createGatekeeper(context: ApiContext) {
 
   /** Sets the caller before the scope is checked, so that a refusal names its credential. */
   async function authenticate(request: FastifyRequest, access: Access, address: string): Promise<void> {
-    const header = request.headers.authorization;
-    const token = header === undefined ? undefined : /^Bearer ([^\s]+)$/i.exec(header)?.[1];
+    const token = bearerOf(request);
     if (token === undefined) {
       throw new ArcticError(
         'UNAUTHORIZED',
@@ -204,6 +204,11 @@ export function createGatekeeper(context: ApiContext) {
       );
     }
     const claims = await context.tokens.verify(token);
+    if (context.revocations.has(claims))
+      throw new ArcticError(
+        'UNAUTHORIZED',
+        'the access token was revoked, by a sign-out or because it was sent in plain HTTP; get a new one from /v1/oauth/token.',
+      );
     const credential = views.credentials.get(claims.clientId);
     if (credential?.revoked) context.refusals.noteFailedSignIn(request, claims.clientId, 'revoked');
     if (credential === undefined || credential.revoked)
@@ -224,6 +229,9 @@ export function createGatekeeper(context: ApiContext) {
       !covers(held, access.orScope ?? access.scope)
     )
       throw lackingScope(request.caller, access.scope);
+    // Such a token may have crossed the network in plain.
+    if (access.scope === 'any' && isSyncOnly(claims.scopes))
+      throw new ArcticError('FORBIDDEN', 'a token with only the scope cluster.sync can only trigger a sync.');
     context.credentialUse.note(claims.clientId, { address, correlationId: request.id });
   }
 }

@@ -1,18 +1,11 @@
 /** `API_OPERATOR_NETWORKS`: the addresses to which the agent shows its console and the operator's API. */
-import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import { ArcticError } from '../../../events/errors.ts';
-import { clientAddress, isOwnSocket, isRelayed } from '../http/proxy.ts';
-
-const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
+import { clientAddress, isOwnSocket, isRelayed, withinAny } from '../http/proxy.ts';
 
 /** The result throws for a request from elsewhere. This host itself always passes, and without networks everybody does. */
 export function createOperatorCheck(networks: readonly string[] = []): (request: FastifyRequest) => void {
-  const allowed = new BlockList();
-  for (const network of networks) {
-    const [address = '', length = isIPv6(address) ? 128 : 32] = network.split('/');
-    allowed.addSubnet(address, Number(length), familyOf(address));
-  }
+  const isAllowed = withinAny(networks);
   return (request) => {
     if (networks.length === 0 || (isOwnSocket(request.socket) && !isRelayed(request))) return;
     const address = clientAddress(request);
@@ -26,7 +19,7 @@ export function createOperatorCheck(networks: readonly string[] = []): (request:
       );
     // Behind a proxy that the agent does not trust, the client's address is unknown.
     const isKnown = !isRelayed(request) || (request.ips?.length ?? 0) > 1;
-    if (isKnown && allowed.check(address, familyOf(address))) return;
+    if (isKnown && isAllowed(address)) return;
     throw new ArcticError(
       'FORBIDDEN',
       isKnown

@@ -11,6 +11,7 @@ import {
 import { notBootstrapped } from '../../commands/gate.ts';
 import type { RewindCommand } from '../../gossip/contract.ts';
 import { evaluate } from '../../health/evaluate.ts';
+import { signCertificate } from '../../identity/certificate-proof.ts';
 import { factsOf } from '../conditions.ts';
 import { type ApiContext, type App, actorOf, commandOf, emptyBody } from '../context.ts';
 import { conditionResource, licenseResource, lockResource, peerStatus } from '../resources.ts';
@@ -31,6 +32,13 @@ const MAX_DROPPED = 100;
 export function clusterEndpoints(app: App, context: ApiContext): void {
   const { views, executor, identity, options, log, projections, clock } = context;
 
+  /** Anybody may ask, so each certificate is signed once. */
+  const signatures = new WeakMap<object, string>();
+  const certificateSignature = () =>
+    signatures.getOrInsertComputed(context.certificate(), () =>
+      signCertificate(identity, context.certificate().fingerprint256),
+    );
+
   app.get('/v1/cluster/identity', () => {
     const license = views.license();
     const { cluster_id } = views.cluster();
@@ -41,6 +49,7 @@ export function clusterEndpoints(app: App, context: ApiContext): void {
       license_id: license.license_id,
       cluster_id,
       version: `v${options.version.replace(/^v/, '')}`,
+      certificate_signature: certificateSignature(),
     };
   });
 

@@ -1,5 +1,5 @@
 /** The client's side of a request. Fastify reads the X-Forwarded headers only from the proxies of API_TRUSTED_PROXIES. */
-import { isIP, type Socket } from 'node:net';
+import { BlockList, isIP, isIPv6, type Socket } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import { badHeader } from './refusal.ts';
 
@@ -14,17 +14,32 @@ export const PROXY_HEADERS = [
 ];
 
 /** IPv4 over a dual-stack socket in its own form, and IPv6 without its zone. */
-const plain = (address: string | undefined): string =>
+export const plainAddress = (address: string | undefined): string =>
   (address ?? 'unknown').replace(/^::ffff:(?=\d+\.)|%.*/gi, '');
 
 export const clientAddress = ({ ip, socket }: FastifyRequest): string =>
-  plain(isIP(ip) ? ip : socket.remoteAddress);
+  plainAddress(isIP(ip) ? ip : socket.remoteAddress);
 
-const isLoopback = ({ remoteAddress }: Socket): boolean => /^(::1$|127\.)/.test(plain(remoteAddress));
+/** `127.0.0.1@ENTRY` is a client of a service that only claims this address (auth/service-clients.ts). */
+const isLoopback = ({ remoteAddress }: Socket): boolean =>
+  /^(::1|127\.[\d.]+)$/.test(plainAddress(remoteAddress));
 
 /** The other end is on this host. */
 export const isOwnSocket = (socket: Socket): boolean =>
   isLoopback(socket) || (socket.remoteAddress !== undefined && socket.remoteAddress === socket.localAddress);
+
+export const isEncrypted = (socket: Socket): boolean => 'encrypted' in socket;
+
+/** The result tells whether an address lies in one of the addresses and networks of a setting. */
+export function withinAny(networks: readonly string[]): (address: string | undefined) => boolean {
+  const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
+  const list = new BlockList();
+  for (const network of networks) {
+    const [address = '', length = isIPv6(address) ? 128 : 32] = network.split('/');
+    list.addSubnet(address, Number(length), familyOf(address));
+  }
+  return (address) => list.check(plainAddress(address), familyOf(plainAddress(address)));
+}
 
 export const isRelayed = ({ headers }: FastifyRequest): boolean =>
   PROXY_HEADERS.some((name) => name in headers);

@@ -21,6 +21,12 @@ export const ClusterIdentity = Type.Object(
     license_id: LicenseIdField,
     cluster_id: ClusterIdField,
     version: Type.String(),
+    certificate_signature: Type.Optional(
+      Type.String({
+        description:
+          "Ed25519 signature by `public_key`, in base64, of the text `arctic v1 api certificate`, a newline, and the SHA-256 fingerprint of the API's certificate.",
+      }),
+    ),
   },
   strict,
 );

@@ -553,7 +553,7 @@ export const OPERATIONS = {
   'POST /v1/cluster/sync': {
     id: 'syncCluster',
     summary: 'Run a gossip round and every reconciler now',
-    scope: 'admin',
+    scope: 'cluster.sync',
     transient: true,
     answers: { 200: Triggered },
   },
@@ -884,6 +884,13 @@ export const OPERATIONS = {
     scope: 'none',
     transient: true,
     answers: { 200: TokenAnswer },
+  },
+  'POST /v1/console/sign-outs': {
+    id: 'signOut',
+    summary: 'Revoke the access token of this request',
+    scope: 'any',
+    transient: true,
+    answers: { 204: Type.Null() },
   },
   'GET /console': { id: 'getConsole', summary: 'Open the console', ...staticFile },
   'GET /console/*': { id: 'getConsoleFile', summary: 'Load a file of the console', ...staticFile },

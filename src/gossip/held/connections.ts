@@ -171,7 +171,7 @@ export function createHeldConnections(
     if (certificate != null) return within(TAKE_LIMIT, socket, secure(socket, certificate));
     if (schemeOf(views.peers.get(peer)?.endpoints ?? []) === 'http') return socket;
     socket.destroy();
-    throw noWay('its endpoint is https, but its agent has no certificate; set API_TLS_CERT there');
+    throw noWay('its endpoint is https, but its agent has no certificate; upgrade that agent');
   }
 
   function drop(peer: PeerId): void {

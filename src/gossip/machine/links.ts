@@ -179,8 +179,8 @@ export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood
   return [...new Set(lastGood !== undefined && listed.includes(lastGood) ? [lastGood, ...listed] : listed)];
 }
 
-/** A bare `host:port` says nothing about TLS; plain HTTP is the default, and the handshake protects either. */
-export const addressEndpoints = (address: string): string[] => [`http://${address}`, `https://${address}`];
+/** TLS hides the handshake's first messages from observers. An agent of 1.11 may lack it, and gossip seals the rest itself. */
+export const addressEndpoints = (address: string): string[] => [`https://${address}`, `http://${address}`];
 
 export const isPresent = ({ state }: Link): boolean => state === 'active' || state === 'suspect';
 

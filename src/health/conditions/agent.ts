@@ -1,12 +1,10 @@
-import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
+import { asFullMember, asRoot, step } from '../../../events/remedy.ts';
 import { shellWord } from '../../../events/text/shell-word.ts';
 import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Advice, Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { readLog, START, STOP, SYNC_CLOCK } from '../steps.ts';
 import { of } from './of-facts.ts';
-
-const LOOPBACK = /^(127\.|::1$|::ffff:127\.)/;
 
 /** Renewals are often by hand and need somebody's signature. */
 const CERTIFICATE_NOTICE_MS = 30 * 86_400_000;
@@ -20,7 +18,7 @@ const certificateEnds = (withinMs: number, textOf: (day: string) => string) =>
         text: textOf(new Date(certificate.expiresAt).toISOString().slice(0, 10)),
         steps: [
           asRoot(
-            'Replace the certificate and key files that API_TLS_CERT and API_TLS_KEY point to. The agent loads the new files within 30 s.',
+            'Replace the certificate and key files: api.crt and api.key in CONFIG_DIR, or those that API_TLS_CERT and API_TLS_KEY point to. The agent loads the new files within 30 s.',
           ),
         ],
       },
@@ -146,26 +144,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
-    code: 'api-plain-http',
-    severity: 'warning',
-    area: 'API',
-    summary: 'The API accepts plain HTTP from the network.',
-    detect: of(
-      'api',
-      ({ tls, bind }) =>
-        !tls &&
-        !LOOPBACK.test(bind) && {
-          text: `the API listens on ${bind} without TLS, so client secrets and tokens cross the network unencrypted. Messages between peers are always encrypted.`,
-          steps: [
-            asRoot('Set API_TLS_CERT and API_TLS_KEY.'),
-            step(
-              'Or allow access to the API only from a trusted network. Do not set API_BIND=127.0.0.1, because peers also need to reach the API.',
-            ),
-          ],
-        },
-    ),
-  },
-  {
     code: 'api-certificate-expired',
     severity: 'critical',
     area: 'API',
@@ -179,30 +157,6 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     area: 'API',
     summary: "The API's TLS certificate expires within 30 days.",
     detect: certificateEnds(CERTIFICATE_NOTICE_MS, (day) => `the API's certificate expires on ${day}.`),
-  },
-  {
-    code: 'api-certificate-self-signed',
-    severity: 'info',
-    area: 'API',
-    summary: "The API's TLS certificate is self-signed.",
-    symptoms: ['The API has a certificate'],
-    detect: of(
-      'api',
-      ({ certificate }) =>
-        certificate?.selfSigned && {
-          text: "the API's certificate is self-signed. Members trust it automatically, but other HTTPS clients do not.",
-          steps: [
-            on(
-              'a workstation',
-              step(
-                'To use the CLI from another machine, log in once. The CLI then remembers the certificate.',
-                'arctic login HOST',
-              ),
-            ),
-            step('Give other clients a copy of the certificate, or install one from a CA that they trust.'),
-          ],
-        },
-    ),
   },
   {
     code: 'peer-key-missing',

@@ -207,7 +207,13 @@ t.test('a past moment has its limit; a drag zooms; times can be local', async (t
 });
 
 t.test('a link signs in once, and only to read', async (t) => {
-  await button('Sign out').click();
+  const token = await page.evaluate<string>(
+    'JSON.parse(Object.values(sessionStorage).find((one) => one.includes("access_token"))).access_token',
+  );
+  const status = async () => (await sydney.agent.request('GET', '/v1/services', { token })).status;
+  t.equal(await status(), 200);
+  await Promise.all([page.waitForResponse(/sign-outs$/), button('Sign out').click()]);
+  t.equal(await status(), 401, 'signing out revokes the token');
   await page.reload();
   const link = `${url}${new URL((await colleague('console')).stdout).hash}`;
   await page.goto(link);

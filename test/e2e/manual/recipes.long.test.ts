@@ -154,11 +154,7 @@ t.test('access.md', LIMIT, async (t) => {
     t.equal(renewed.subjectAltName, old.subjectAltName);
     t.ok(Date.parse(renewed.validTo) > Date.parse(old.validTo));
     t.match((await run('london', 'arctic peers get london')).stdout, renewed.fingerprint256.slice(0, 47));
-    const { stderr } = await run('client', 'arctic status', { check: false });
-    t.match(stderr, /certificate\s+has\s+changed/, 'the laptop has pinned the old certificate');
-    const places = { ...alice.places, '3A:F1:...': renewed.fingerprint256 };
-    const login = blocksOf('access.md').take('arctic login https://london', places);
-    t.match((await run('client', login, alice)).stdout, 'sydney-london');
+    t.match((await run('client', 'arctic status')).stdout, 'sydney-london', 'the laptop needs no new login');
     await until('a member accepts it', async () =>
       (await run('sydney', 'arctic cluster identity --peer london')).stdout.includes('clu_'),
     );

@@ -120,19 +120,18 @@ t.test('doctor finds what is the matter, with the agent up and with it down', as
 
   const well = await examine();
   t.equal(well.exit, 0);
-  t.same(codes(well), ['api-plain-http'], 'the API of a lab has no TLS');
+  t.same(codes(well), []);
   t.same(well.not_checked, []);
-  const states: Record<string, string> = { API: 'warning', installation: NODE_IS_OLD ? 'info' : 'ok' };
+  const states: Record<string, string> = { installation: NODE_IS_OLD ? 'info' : 'ok' };
   for (const { area, state } of well.areas) t.equal(state, states[area] ?? 'ok', area);
 
   const status = await entry.agent.request('GET', '/v1/cluster/status', { token: entry.token });
   t.same(
     status.json<{ conditions: { code: string }[] }>().conditions.map(({ code }) => code),
-    ['api-plain-http'],
+    [],
     'the agent knows the same table',
   );
   const metrics = (await entry.agent.request('GET', '/metrics')).text;
-  t.match(metrics, /^arctic_condition\{code="api-plain-http",severity="warning"\} 1$/m);
   t.match(metrics, /^arctic_condition\{code="peer-unreachable",severity="critical"\} 0$/m);
 
   const created = await entry.agent.request('POST', '/v1/services', {

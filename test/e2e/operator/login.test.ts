@@ -23,7 +23,7 @@ t.test('doctor without root says what it has not checked, and invents nothing', 
   const { directory } = lab.host('exit');
   const config = join(directory, 'config');
   const settings = join(config, 'arctic.env');
-  const tls = `API_TLS_CERT=${certificateOf('exit')}\nAPI_TLS_KEY=${join(directory, 'api.key')}`;
+  const tls = `API_TLS_CERT=${certificateOf('exit')}\nAPI_TLS_KEY=${join(config, 'api.key')}`;
   writeFileSync(settings, `DATA_DIR=${join(directory, 'data')}\n${tls}\n`);
   for (const path of [lab.directory, directory]) chmodSync(path, 0o755);
   const examine = async (when: string) => {
@@ -56,10 +56,7 @@ t.test('the commands of the troubleshooting page lead somewhere', async (t) => {
   const curl = async (...argv: string[]) => (await lab.exec('entry', ['curl', '-sS', ...argv])).stdout;
   t.match(await curl(`http://${far}/livez`), '"status":"ok"');
   t.match(await curl(`http://${far}/v1/cluster/identity`), '"license_id"');
-  t.match(
-    await curl('-XPOST', '-HAuthorization: Bearer x', `http://${far}/v1/cluster/sync`),
-    `https://${far}/v1/cluster/sync`,
-  );
+  t.match(await curl(`http://${far}/v1/peers`), `https://${far}/v1/peers`);
   const status = () => arctic('entry', `license status --json --url http://${far}`);
   t.match(
     await status(),
@@ -78,7 +75,7 @@ t.test('the commands of the troubleshooting page lead somewhere', async (t) => {
   t.notMatch(full.stderr, /verified/, 'the own agent vouches for the certificate of a member');
 });
 
-t.test('a laptop logs in, and every command works until the certificate changes', async (t) => {
+t.test('a laptop logs in, and every command works, also after the certificate has changed', async (t) => {
   t.match(await laptop(`status --url ${near}`), { code: 4, stderr: `arctic login https://${near}` });
   const made = await arctic('entry', 'credentials create --name laptop --json');
   const { client_id, client_secret } = JSON.parse(made.stdout);
@@ -116,8 +113,7 @@ t.test('a laptop logs in, and every command works until the certificate changes'
   t.has(answering, [{ name: 'exit' }], 'the other member answers instead');
 
   const renewed = await start('entry');
-  const changed = await laptop('services list --debug');
-  t.match(changed, { code: 4, stderr: 'arctic login https:' });
+  t.match(await laptop(`peers list --url ${near}`), { code: 0, stderr: /^$/ }, 'the member has signed it');
   t.match(await laptop(line, client_secret), { code: 4, stderr: renewed });
   t.match(
     await laptop(`login ${near} --fingerprint ${renewed}`),
@@ -126,19 +122,7 @@ t.test('a laptop logs in, and every command works until the certificate changes'
   );
   t.match(await laptop('status'), { code: 0 });
 
-  await start('entry', { plain: true });
-  // At this address the identity answers in plain, and names the laptop's cluster.
-  const unlisted = lab.host('entry').interfaces.find(({ name }) => name === 'lan0')?.ipv4;
-  for (const command of ['status', `status --url http://${near}`, `status --url ${unlisted}`])
-    t.match(await laptop(command), { code: 4, stderr: 'arctic login http:' }, command);
-  t.match(await laptop(`login ${near}`), { code: 2, stderr: '--yes' });
-  t.match(await laptop(`login ${near} --yes`), { code: 0 });
-  t.match(await laptop('peers list'), { code: 0 });
-
   t.match(await laptop('logout --yes'), { code: 0, stderr: `credentials revoke ${client_id}` });
   for (const name of readdirSync(files)) t.notMatch(readFileSync(join(files, name), 'utf8'), client_id, name);
-  t.match(await laptop(`status --url ${near}`), {
-    code: 5,
-    stderr: `arctic login http://${near}`,
-  });
+  t.match(await laptop(`status --url ${near}`), { code: 4, stderr: `arctic login https://${near}` });
 });

@@ -191,6 +191,7 @@ const LICENSE_AND_CREDENTIALS: readonly JsonRun[] = [
   { command: 'logout', argv: (_, world) => ['--yes', '--config', at(world, 'laptop.yaml')] },
   { command: 'credentials rename', argv: ({ client = '' }) => [client, 'monitoring'] },
   { command: 'credentials list' },
+  { command: 'credentials token' },
   { command: 'credentials revoke', argv: ({ client = '' }) => [client, '--yes'] },
   { command: 'credentials rotate' },
   { command: 'credentials rotate', argv: put('--update-config') },

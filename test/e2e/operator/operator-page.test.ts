@@ -1,6 +1,6 @@
-/** The owner's troubleshooting page, followed from top to bottom on two real agents: every command does what it says. */
+/** The owner's troubleshooting page, followed from top to bottom on two real agents: every command does what it says, and none shows the line a secret. */
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createLab, type ExecResult } from '../../../ops/lab/lab.ts';
@@ -10,13 +10,32 @@ import { HOST_COMMANDS, PAGE, pageCommands, pageHost } from './operator-page.ts'
 
 t.setTimeout(600_000);
 
+/** Appends every packet of the host's interfaces, apart from loopback, to a file. */
+const CAPTURE = `import socket, sys
+tap, file = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)), open(sys.argv[1], 'ab', 0)
+tap.setsockopt(socket.SOL_SOCKET, 33, 1 << 25)  # SO_RCVBUFFORCE
+print('ready', flush=True)
+while True:
+    packet, (device, *_) = tap.recvfrom(70000)
+    if device != 'lo': file.write(packet)`;
+const SECRETS = /eyJ[\w-]+\.[\w-]+\.[\w-]{86}|sec_[\w-]{40}|x-arctic-recovery|max_nodes/gi;
+
 t.test('every command of the troubleshooting page', { timeout: 580_000 }, async (t) => {
   const lab = await createLab();
   t.teardown(() => lab.destroy());
   const issuer = createIssuer(join(lab.directory, 'issuer'));
   for (const name of ['entry', 'exit']) issuer.trustOn(join(lab.host(name).directory, 'config'));
-  const license = (host: string, terms: Parameters<typeof issuer.issue>[0]) =>
-    writeFileSync(join(lab.host(host).directory, 'license.json'), JSON.stringify(issuer.issue(terms)));
+  const signatures: string[] = [];
+  const license = (host: string, terms: Parameters<typeof issuer.issue>[0]) => {
+    const issued = issuer.issue(terms);
+    signatures.push(issued.signature);
+    writeFileSync(join(lab.host(host).directory, 'license.json'), JSON.stringify(issued));
+  };
+  const capture = join(lab.directory, 'capture');
+  await lab.spawn('entry', ['python3', '-Sc', CAPTURE, capture]).prints(/ready/);
+  const captured = () => readFileSync(capture, 'latin1');
+  const syncTokens: string[] = [];
+  const sync = 'curl -X POST http://AGENT_IP:8080/v1/cluster/sync \\\n-H "Authorization: Bearer $TOKEN"';
   const local = pageHost(lab, 'entry', 'exit');
   const remote = pageHost(lab, 'exit', 'entry');
   const [here, there] = ['entry', 'exit'].map((name) => lab.host(name).address.ipv4);
@@ -166,11 +185,9 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
     t.match(JSON.parse(services), [{ id, name: 'web', bandwidth_limit_mbps: 50 }]);
     const routes = await shows('arctic routes list --service SERVICE_ID --json', /^\[/);
     t.match(JSON.parse(routes), [{ priority: 7, dest_cidr: '10.91.3.0/24' }]);
-    local.fill({ $TOKEN: await tokenOf() });
-    await shows(
-      'curl -X POST http://AGENT_IP:8080/v1/cluster/sync \\\n-H "Authorization: Bearer $TOKEN"',
-      /^\{"triggered":true\}$/,
-    );
+    local.fill({ $TOKEN: await tokenOf('--scopes admin') });
+    await shows(sync, /^\{"triggered":true\}$/);
+    await syncsFromAfar();
     await page('systemctl restart arctic');
     await listens();
     await eventually('the first pass', async () => (await page('nft list table inet arctic')).code === 0);
@@ -180,13 +197,69 @@ t.test('every command of the troubleshooting page', { timeout: 580_000 }, async 
     await shows('journalctl -u arctic --since "10 minutes ago"', /^time=/m);
   });
 
-  async function tokenOf(): Promise<string> {
-    const traced = await local.type('arctic credentials create --scopes admin --json');
-    const { client_id, client_secret } = JSON.parse(traced.stdout) as Record<string, string>;
-    const answer = await local.type(
-      `curl -s http://localhost:8080/v1/oauth/token -d grant_type=client_credentials -d client_id=${client_id} -d client_secret=${client_secret}`,
+  await t.test('hosts that setup has made, and a workstation', async (t) => {
+    const run = async (host: typeof local, line: string) => {
+      const { code, stdout, stderr } = await host.type(line);
+      t.equal(code, 0, `${line.slice(0, 40)}\n${stderr}`);
+      return stdout;
+    };
+    for (const host of [local, remote])
+      await run(
+        host,
+        'systemctl stop arctic; rm /opt/tillered/arctic.db "$CONFIG_DIR"/api.*; systemctl start arctic',
+      );
+    await Promise.all([listens(), listens(remote)]);
+    const setup = 'arctic setup --unattended --no-unit --no-service';
+    await run(local, `${setup} --first --name hq --license-file license.json`);
+    const { token } = JSON.parse(await run(local, 'arctic peers invite --json'));
+    signatures.push(token.split('@')[0]);
+    await run(remote, `${setup} --name paris --join ${token}`);
+    await shows('arctic license status --url http://REMOTE_IP:8080', /^License ID: +lic_/m);
+    await syncsFromAfar();
+
+    const laptop = pageHost(lab, 'client', 'entry');
+    const { client_id, client_secret } = JSON.parse(await run(local, 'arctic credentials create --json'));
+    const { certificate } = JSON.parse(await run(local, 'arctic peers get hq --json'));
+    await run(
+      laptop,
+      `echo ${client_secret} | arctic login http://${here}:8080 --client-id ${client_id} --fingerprint ${certificate}`,
     );
-    return (JSON.parse(answer.stdout) as { access_token: string }).access_token;
+    for (const words of [
+      'status --all',
+      'drift --peer paris',
+      'audit export --all --file audit.tar.gz',
+      `license install ${lab.host('entry').directory}/license.json --yes --url http://${here}:8080`,
+    ])
+      await run(laptop, `arctic ${words}`);
+  });
+
+  t.same(
+    [...new Set(captured().match(SECRETS))],
+    syncTokens,
+    'the line has shown only the tokens for a sync',
+  );
+  t.same(
+    signatures.filter((one) => captured().includes(one)),
+    [],
+    'and no license or invitation',
+  );
+
+  await t.test('any other token is refused and revoked', async (t) => {
+    const token = await tokenOf('--scopes admin');
+    remote.fill({ $TOKEN: token });
+    t.match((await remote.type(sync)).stdout, /is now revoked.*arctic credentials token/);
+    t.match(await local.type(`arctic peers list --token ${token}`), { code: 5, stderr: /revoked/ });
+    t.ok(captured().includes(token), 'the capture does see such a token');
+  });
+
+  async function tokenOf(flags = ''): Promise<string> {
+    return (await local.type(`arctic credentials token ${flags}`)).stdout.trim();
+  }
+
+  async function syncsFromAfar(): Promise<void> {
+    syncTokens.push(await tokenOf());
+    remote.fill({ AGENT_IP: here ?? '', $TOKEN: syncTokens.at(-1) ?? '' });
+    await shows(sync, /^\{"triggered":true\}$/, remote);
   }
 
   const left = pageCommands().filter(

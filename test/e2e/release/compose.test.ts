@@ -3,14 +3,19 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { releasesToTest } from '../../../ops/lab/release.ts';
-import { createMixedCluster } from './mixed-cluster.ts';
+import { createMixedCluster, WITH_CERTIFICATE } from './mixed-cluster.ts';
 
 for (const release of releasesToTest())
   t.test(
     `either CLI applies a file through either agent, beside ${release}`,
     { timeout: 600_000 },
     async (t) => {
-      const { lab, programs, current, released, agree } = await createMixedCluster(t, release, 'exit');
+      const { lab, programs, current, released, agree } = await createMixedCluster(
+        t,
+        release,
+        'exit',
+        WITH_CERTIFICATE,
+      );
       const file = join(lab.directory, 'cluster.yaml');
       const peers = [current, released].map(({ agent }) => ({
         name: agent.host.name,

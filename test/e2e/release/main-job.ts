@@ -5,7 +5,7 @@ import type { Release } from '../../../ops/lab/release.ts';
 import { readVersion } from '../../../src/version.ts';
 import { callerOf, eventually, type Member, obtainToken } from '../scenes/cluster.ts';
 import { serveSourceEcho } from '../scenes/source-echo.ts';
-import { createMixedCluster, type Role } from './mixed-cluster.ts';
+import { createMixedCluster, type Role, WITH_CERTIFICATE } from './mixed-cluster.ts';
 
 const get = async (member: Member, path: string) => JSON.parse(await callerOf(member)('GET', path));
 
@@ -15,6 +15,7 @@ export async function mainJobBeside(t: Test, release: Release, role: Role): Prom
     t,
     release,
     role,
+    WITH_CERTIFICATE,
   );
   const isCarried = await serveSourceEcho(lab);
 

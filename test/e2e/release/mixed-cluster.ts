@@ -4,6 +4,12 @@ import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 
+/** Settings for a test in which the current agent forwards requests to the release, which needs TLS. */
+export const WITH_CERTIFICATE = {
+  API_TLS_CERT: `${import.meta.dirname}/../../unit/api/tls/test.crt`,
+  API_TLS_KEY: `${import.meta.dirname}/../../unit/api/tls/test.key`,
+};
+
 export type Role = 'entry' | 'exit';
 
 /** `role`: the host that runs the release. The lab is removed with the test. */

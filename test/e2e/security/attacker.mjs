@@ -9,13 +9,18 @@ import { connect, createServer } from 'node:net';
 
 const [mode, ...options] = process.argv.slice(2);
 
+const TLS_HANDSHAKE = 22;
+
 function relay(port, host, hostPort, file) {
   let connections = 0;
   createServer((client) => {
     connections += 1;
     const connection = connections;
     const target = connect(hostPort, host);
+    // The agents fall back to plain HTTP, in which their sealed messages can be recorded.
+    client.once('data', (first) => first[0] === TLS_HANDSHAKE && client.destroy());
     client.on('data', (piece) => {
+      if (client.destroyed) return;
       appendFileSync(file, `${JSON.stringify({ connection, bytes: piece.toString('base64') })}\n`);
       target.write(piece);
     });

@@ -84,12 +84,12 @@ t.test('hostile traffic has no effect', { timeout: 240_000 }, async (t) => {
   );
   if (hello === undefined || confirm === undefined) return;
 
-  const outside = await lab.http('client', '10.91.1.1', 8080);
+  const outside = await lab.http('client', '10.91.1.1', 8080, true);
   // An operator's network has no budget, so the other limits must hold there.
   const asOperator = { dispatcher: outside.dispatcher, headers: { authorization: `Bearer ${entry.token}` } };
-  await (await request('http://10.91.1.1:8080/v1/services', asOperator)).body.dump();
+  await (await request('https://10.91.1.1:8080/v1/services', asOperator)).body.dump();
   const send = async (path: string, body: Buffer, type = 'application/octet-stream') => {
-    const answer = await request(new URL(path, 'http://10.91.1.1:8080'), {
+    const answer = await request(new URL(path, 'https://10.91.1.1:8080'), {
       dispatcher: outside.dispatcher,
       method: 'POST',
       headers: { 'content-type': type },

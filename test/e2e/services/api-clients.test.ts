@@ -1,5 +1,4 @@
 /** Clients that reach the exit's own API through a service. API_CLIENTS_RELEASE=1.8.0 tries a release. */
-import { join } from 'node:path';
 import t from 'tap';
 import { CLIENT_NETWORK, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
@@ -27,7 +26,7 @@ t.test('a client of a service is judged by its own address', { timeout: 240_000 
       host,
       `curl -gks -m 10 -o /dev/null -w '%{http_code}' -H 'authorization: Bearer ${exit.token}' ${words} || true`,
     );
-  const ask = (from: string, more = '', url = `http://${EXIT}:8080`) =>
+  const ask = (from: string, more = '', url = `https://${EXIT}:8080`) =>
     curl('client', `--interface ${from} ${more} ${url}/v1/peers`);
   const becomes = (status: string, what: string, asking = () => ask(OPERATOR)) =>
     t.resolves(
@@ -36,14 +35,14 @@ t.test('a client of a service is judged by its own address', { timeout: 240_000 
     );
 
   t.same([await ask(OPERATOR), await ask(OTHER)], ['200', '403']);
-  t.equal(await ask('fd91:1::2', '', `http://${EXIT_6}:8080`), '403', 'IPv6');
+  t.equal(await ask('fd91:1::2', '', `https://${EXIT_6}:8080`), '403', 'IPv6');
   t.equal(await ask(OTHER, `-H 'x-forwarded-for: ${OPERATOR}'`), '403', 'it is no trusted proxy');
   t.equal(await curl('exit', `http://${EXIT}:8080/v1/peers`), '200', 'the host itself still passes');
   await sh(
     'exit',
     "nft 'table inet host { chain in { type nat hook prerouting priority -100; tcp dport 80 redirect to 8080; }; chain out { type nat hook output priority -100; tcp dport 80 dnat ip to 10.91.3.1:8080; }; }'",
   );
-  t.not(await ask(OTHER, '', `http://${EXIT}`), '200', 'a redirected port');
+  t.not(await ask(OTHER, '', `https://${EXIT}:80`), '200', 'a redirected port');
   const translate = (match: string) =>
     sh(
       'exit',
@@ -53,11 +52,11 @@ t.test('a client of a service is judged by its own address', { timeout: 240_000 
   t.same([await ask(OPERATOR), await ask(OTHER)], ['200', '403'], "podman's rule does not meet the dials");
   await translate('oifname lo');
   t.same([await ask(OPERATOR), await ask(OTHER)], ['403', '403'], 'a translated dial grants nothing');
-  t.equal(await ask('fd91:1::2', '', `http://${EXIT_6}:8080`), '403');
+  t.equal(await ask('fd91:1::2', '', `https://${EXIT_6}:8080`), '403');
   await translate('oifname none');
   await curl(
     'client',
-    `--interface ${OPERATOR} -H 'content-type: application/json' -d '{"name":"remote"}' http://${EXIT}:8080/v1/credentials`,
+    `--interface ${OPERATOR} -H 'content-type: application/json' -d '{"name":"remote"}' https://${EXIT}:8080/v1/credentials`,
   );
   t.match(
     await call('GET', '/v1/history?of=remote'),
@@ -78,12 +77,10 @@ t.test('a client of a service is judged by its own address', { timeout: 240_000 
   await call('PUT', service, { locked: true });
   await becomes('200', 'a locked service names the source');
 
-  await exit.agent.stop();
-  const tls = join(import.meta.dirname, '../../unit/api/tls/test');
-  await lab.startAgent('exit', {
-    env: { ...env, API_TLS_CERT: `${tls}.crt`, API_TLS_KEY: `${tls}.key` },
-    tls: true,
-  });
-  await becomes('200', 'over TLS', () => ask(OPERATOR, '', `https://${EXIT}:8080`));
-  t.equal(await ask(OTHER, '', `https://${EXIT}:8080`), '403');
+  t.equal(
+    await ask(OPERATOR, '', `http://${EXIT}:8080`),
+    '400',
+    'it is not the host itself, so it needs TLS',
+  );
+  t.equal(await ask(OPERATOR), '401', 'and its token is revoked');
 });

@@ -1,6 +1,5 @@
 /** `arctic services test` on real agents. The exit's kernel is the witness of where the bytes go. */
 
-import { join } from 'node:path';
 import t from 'tap';
 import type { LineTest } from '../../../cli/text/line-test.ts';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
@@ -200,14 +199,11 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
     t.equal((await events()).length, recorded);
   });
 
-  await t.test('over KCP, to an API with TLS, from an entry that nobody can dial', async (t) => {
+  await t.test('over KCP, from an entry that nobody can dial', async (t) => {
     await change({ bandwidth_limit_mbps: 0, transport_type: 'kcp' });
     await lab.exec('entry', ['nft', `${chains('nat')}; add rule inet nat in iifname wan0 ct state new drop`]);
     await exit.agent.stop();
-    const file = (type: string) =>
-      join(import.meta.dirname, '..', '..', 'unit', 'api', 'tls', `test.${type}`);
-    const env = { HEARTBEAT_SECONDS: '2', API_TLS_CERT: file('crt'), API_TLS_KEY: file('key') };
-    await lab.startAgent('exit', { env, wait: false });
+    await lab.startAgent('exit', { env: { HEARTBEAT_SECONDS: '2' } });
     await within('the entry has a session, and KCP', async () => {
       const { endpoints } = JSON.parse(await call('GET', `/v1/peers/${exit.identity.peer_id}`));
       const { carried_by, unreachable } = JSON.parse(await call('GET', service));

@@ -69,13 +69,11 @@ t.test(
     await before.answer(/\? Name of this peer/, 'entry');
     await before.choose(SUMMARY, /^Expires/);
     await before.answer(/\? License expiration/, '2099-01-31');
-    await before.choose(SUMMARY, /^API/);
-    await before.choose(/\? TLS for the API\n/, /^none/);
     await before.sees(SUMMARY);
     await interrupt(t, before);
 
     const resumed = operate(entry.setup());
-    t.match(await resumed.sees(SUMMARY), /Name +entry\n.*API +plain HTTP\n.*Expires +2099-01-31\n/s);
+    t.match(await resumed.sees(SUMMARY), /Name +entry\n.*Expires +2099-01-31\n/s);
     await resumed.choose(SUMMARY, /^Go ahead/);
     t.equal(await resumed.leaves(), 0, resumed.screen());
     t.match(resumed.screen(), /valid until 2099-01-31/);

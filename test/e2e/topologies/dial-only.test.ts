@@ -45,7 +45,7 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
       await lab.exec(site.agent.host.name, ['ip', 'address', 'add', `${SHARED}/32`, 'dev', 'lo']);
       await callerOf(hub)('PUT', pathOf(site), {
         address: `${SHARED}:8080`,
-        endpoints: [`http://${SHARED}:8080`],
+        endpoints: [`https://${SHARED}:8080`],
       });
     }
     await within('east meets itself there, and asks the hub', async () => {
@@ -91,7 +91,7 @@ t.test('sites behind NAT', { timeout: 300_000 }, async (t) => {
       'add table ip port; add chain ip port in { type nat hook prerouting priority -100; }; add rule ip port in tcp dport 9090 redirect to 8080',
     ]);
     await callerOf(east)('PUT', pathOf(west), {
-      endpoints: [`http://${SHARED}:8080`, `http://${west.agent.address.replace(/\d+$/, '9090')}`],
+      endpoints: [`https://${SHARED}:8080`, `https://${west.agent.address.replace(/\d+$/, '9090')}`],
     });
     await t.resolves(
       within('east reaches west', async () => (await seen(east, west)).reached_by === 'direct'),

@@ -1,8 +1,3 @@
-/** The steps of the tests on peers that cannot be dialed. */
-import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
-import type { LabHost } from '../../../ops/lab/lab.ts';
 import { type createSites, within } from './site.ts';
 
 export type Sites = Awaited<ReturnType<typeof createSites>>;
@@ -54,13 +49,4 @@ export async function peerFindings(sites: Sites, site: string): Promise<string[]
 export async function losses(sites: Sites, by: string, peer: string): Promise<number> {
   const path = `/v1/events?type=peer.unreachable&entity=${sites.idOf(peer)}`;
   return (await sites.call(by, 'GET', path)).events.length;
-}
-
-/** The settings for a new self-signed certificate. */
-export function withCertificate({ name, directory }: LabHost): Record<string, string> {
-  const [cert, key] = [join(directory, 'api.crt'), join(directory, 'api.key')];
-  mkdirSync(directory, { recursive: true });
-  const words = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 9 -subj /CN=${name}`;
-  execFileSync('openssl', [...words.split(' '), '-keyout', key, '-out', cert], { stdio: 'ignore' });
-  return { API_TLS_CERT: cert, API_TLS_KEY: key };
 }

@@ -1,15 +1,6 @@
 /** Held connections with TLS, changing lines, short NAT timeouts, one private address, and the releases. */
 import t from 'tap';
-import {
-  answerer,
-  answers,
-  forward,
-  losses,
-  reaches,
-  type Sites,
-  seen,
-  withCertificate,
-} from './held-scene.ts';
+import { answerer, answers, forward, losses, reaches, type Sites, seen } from './held-scene.ts';
 import { createSites, within } from './site.ts';
 
 t.setTimeout(1_800_000);
@@ -124,21 +115,12 @@ t.test('a star', async (t) => {
   });
 
   await t.test('TLS runs from end to end', async (t) => {
-    const ask = () => forward(sites, 'east', 'west', 'GET', '/v1/services');
     const plain = await watch(sites, beginning('GET /v1/serv'));
-    t.match(await ask(), { status: 200, text: /services/ });
-    const before = await plain();
-    t.ok(before > 0, 'the router reads a request to a site without a certificate');
-    for (const site of ['hub', 'west']) {
-      await sites.memberOf(site).agent.stop();
-      await lab.startAgent(site, { env: { ...env, ...withCertificate(lab.host(site)) } });
-    }
-    await within('east knows of the certificate', async () =>
-      (await seen(sites, 'east', 'west')).endpoints[0].startsWith('https:'),
-    );
-    await answers(sites, 'east', 'west');
-    t.match(await ask(), { status: 200, text: /services/ });
-    t.equal(await plain(), before);
+    t.match(await forward(sites, 'east', 'west', 'GET', '/v1/services'), { status: 200, text: /services/ });
+    t.equal(await plain(), 0);
+    const url = `http://${lab.host('hub').address.ipv4}:8080/v1/services`;
+    await lab.exec('east', ['curl', '-s', url]);
+    t.ok((await plain()) > 0, 'the router does read a plain request');
   });
 });
 

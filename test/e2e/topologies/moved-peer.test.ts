@@ -1,10 +1,7 @@
-import { join } from 'node:path';
 import t from 'tap';
 import { read } from '../scenes/answers.ts';
 import { replicated } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
-
-const certificate = (kind: 'crt' | 'key') => join(import.meta.dirname, `../../unit/api/tls/test.${kind}`);
 
 const env = { HEARTBEAT_SECONDS: '1' };
 const { lab, members } = await createCluster({ env, join: false });
@@ -39,17 +36,7 @@ t.test(
     const again = await lab.startAgent('exit', { env });
     await eventually('it is back', async () => (await row()).state === 'active');
     await again.stop();
-    await lab.startAgent('exit', {
-      env: {
-        ...env,
-        ADVERTISE_ADDRESS: 'exit.example:8080',
-        API_TLS_CERT: certificate('crt'),
-        API_TLS_KEY: certificate('key'),
-      },
-      // That asks over plain HTTP.
-      wait: false,
-    });
-    // This includes the agent's start.
+    await lab.startAgent('exit', { env: { ...env, ADVERTISE_ADDRESS: 'exit.example:8080' } });
     const after = await eventually(
       'entry has it',
       async () => {

@@ -94,7 +94,7 @@ t.test(
         60_000,
       );
       const seen = await seenBy(south, north);
-      t.ok(seen?.endpoints.includes(`http://${PUBLIC.north}:8080`), 'the observed address is learned');
+      t.ok(seen?.endpoints.includes(`https://${PUBLIC.north}:8080`), 'the observed address is learned');
       t.match(await conditionsOf(north, 'peer-ports-closed'), [{ text: '51840' }]);
     });
 

@@ -19,7 +19,7 @@ t.test('an agent follows its address, and a clone does not', { timeout: 200_000 
   });
 
   const moved = await renumber(lab, 'exit', 77);
-  t.same((await learns(entry, exit, moved)).endpoints, [`http://${moved}`], 'the old endpoint is gone');
+  t.same((await learns(entry, exit, moved)).endpoints, [`https://${moved}`], 'the old endpoint is gone');
   await callerOf(entry)('PUT', `/v1/peers/${exit.identity.peer_id}`, { address: exit.agent.address });
   t.ok(await learns(entry, exit, moved), 'the agent corrects an outdated compose file');
 

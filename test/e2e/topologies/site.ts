@@ -8,7 +8,7 @@ import { operator } from '../scenes/operator.ts';
 import { type Protocol, sourceSeen, startSourceEcho } from '../scenes/source-echo.ts';
 
 /** Findings about the lab's settings and the machine that runs it. */
-const OF_THE_LAB = ['api-plain-http', 'clock-not-synchronised', 'host-disk-low', 'no-backup'];
+const OF_THE_LAB = ['clock-not-synchronised', 'host-disk-low', 'no-backup'];
 
 export const within = <T>(what: string, probe: () => Promise<T | undefined | false>): Promise<T> =>
   eventually(what, probe, 90_000);

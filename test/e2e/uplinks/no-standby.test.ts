@@ -97,9 +97,7 @@ t.test('no payload takes the standby, and open connections wait', { timeout: 300
   t.ok(bytes > 0 && bytes < MAX_BYTES, `beside gossip, the standby has only probes: ${bytes} bytes`);
   t.same(answers(), stalled, 'no client has had a reply');
   const { story, services } = await arctic('status');
-  const incidents = story.incidents.filter(
-    ({ severity, cause }) => severity !== 'info' && cause !== 'api-plain-http',
-  );
+  const incidents = story.incidents.filter(({ severity }) => severity !== 'info');
   t.equal(incidents.length, 1, 'one incident');
   t.same(incidents[0].services.map(({ name, traffic }) => `${name} ${traffic}`).sort(), [
     'kcp refused',

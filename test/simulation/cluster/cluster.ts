@@ -15,6 +15,7 @@ import { actsOf } from './acts.ts';
 import type { Host } from './host.ts';
 import { arctic, connectOperators, send, urlOf } from './operator.ts';
 import { inVirtualTime, replace } from './time.ts';
+import { skipHandshakes } from './tls.ts';
 import { World } from './world.ts';
 
 const PATIENCE_MS = 240_000;
@@ -195,7 +196,11 @@ export async function withSimulatedCluster<T>(
   const directory = mkdtempSync(join(tmpdir(), 'arctic-cluster-'));
   const world = new World(plan, seed, directory);
   // The command line takes the system's.
-  const ends = [connectOperators(world), replace([systemRandom, 'bytes', world.random.bytes])];
+  const ends = [
+    connectOperators(world),
+    skipHandshakes(),
+    replace([systemRandom, 'bytes', world.random.bytes]),
+  ];
   try {
     return await inVirtualTime(world.time, () =>
       found(world, plan, directory, role)

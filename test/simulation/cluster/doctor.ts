@@ -2,6 +2,7 @@
 import dgram from 'node:dgram';
 import { EventEmitter } from 'node:events';
 import { Agent } from 'node:http';
+import { Agent as SecureAgent } from 'node:https';
 import net from 'node:net';
 import type { Host } from './host.ts';
 import { arctic } from './operator.ts';
@@ -35,6 +36,7 @@ export async function doctorAt(host: Host, flags: readonly string[], columns?: n
     [net, 'connect', connect],
     [dgram, 'createSocket', () => socket({ connect() {} })],
     [Agent.prototype, 'createConnection', toAgent],
+    [SecureAgent.prototype, 'createConnection', toAgent],
   );
   return arctic(host, ['doctor', '--peer', host.site, ...flags], columns).finally(restore);
 }

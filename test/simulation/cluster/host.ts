@@ -15,6 +15,7 @@ import { LAN, type Run, type World } from './contract.ts';
 import { createDescriptors } from './descriptors.ts';
 import type { Wire } from './network.ts';
 import { platformOf } from './platform.ts';
+import { CERTIFICATE } from './tls.ts';
 
 const MAIN_TABLE = 254;
 const BY_DHCP = 16;
@@ -63,8 +64,8 @@ export class Host {
       CONFIG_DIR: join(this.directory, 'etc'),
       ARCTIC_RUNTIME_DIR: join(this.directory, 'run'),
       CONSOLE: '0',
-      // The simulated network ignores it. It spares the warning about an API without TLS, which only the real cluster has.
-      API_BIND: '127.0.0.1',
+      API_TLS_CERT: CERTIFICATE,
+      API_TLS_KEY: CERTIFICATE.replace(/crt$/, 'key'),
       ...(address === seen && { ADVERTISE_ADDRESS: `${address}:8080` }),
     };
     mkdirSync(this.directory);

@@ -1,5 +1,6 @@
 /** An operator at a simulated host: requests to its API, and the command line in this process. */
 import { Agent, request } from 'node:http';
+import { Agent as SecureAgent } from 'node:https';
 import { main } from '../../../cli/program.ts';
 import type { Host } from './host.ts';
 import { connect, systemError } from './socket.ts';
@@ -26,7 +27,10 @@ export function connectOperators(world: World): () => void {
     run.accept(served);
     return socket;
   }
-  return replace([Agent.prototype, 'createConnection', createConnection]);
+  return replace(
+    [Agent.prototype, 'createConnection', createConnection],
+    [SecureAgent.prototype, 'createConnection', createConnection],
+  );
 }
 
 const agent = new Agent();

@@ -161,6 +161,7 @@ export function platformOf(host: Host, run: Run): Platform {
       });
       return { address, port, family: 'IPv6' };
     },
+    watchCertificate: () => () => {},
     pathMtu: () => 1500,
 
     createTproxyEngine(options, deps) {

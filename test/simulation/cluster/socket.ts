@@ -28,6 +28,8 @@ export class MemorySocket extends Duplex {
   localAddress = '';
   remotePort = 0;
   localPort = 0;
+  /** See tls.ts. */
+  readonly encrypted = true;
   bytesRead = 0;
   bytesWritten = 0;
   readonly #path: Path;

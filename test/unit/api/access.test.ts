@@ -26,7 +26,11 @@ t.test('every route asks for its scope and no other', async (t) => {
     const [method = '', url = ''] = row.split(' ');
     const path = pathOf(url);
     // What would change this agent for the next row is only tried where it is refused.
-    const lasting = row === 'DELETE /v1/peers/self' || row === 'POST /v1/cluster/credentials/rotate';
+    const lasting = [
+      'DELETE /v1/peers/self',
+      'POST /v1/cluster/credentials/rotate',
+      'POST /v1/console/sign-outs',
+    ].includes(row);
     const from = access.loopbackOpen === true ? { remoteAddress: '198.51.100.7' } : {};
     const bare = await send(method, path, from);
     if (access.scope === 'none' || access.scope === 'peer') {
@@ -35,7 +39,10 @@ t.test('every route asks for its scope and no other', async (t) => {
     }
     t.equal(bare.status, 401, `${row} without a token`);
     for (const scope of SCOPES) {
-      const allowed = access.scope === 'any' || covers([scope], access.scope) || scope === access.orScope;
+      const allowed =
+        access.scope === 'any'
+          ? scope !== 'cluster.sync'
+          : covers([scope], access.scope) || scope === access.orScope;
       if (allowed && lasting) continue;
       const { status } = await send(method, path, { token: tokens.get(scope) });
       if (allowed) t.ok(status !== 401 && status !== 403, `${row} with ${scope}: ${status}`);

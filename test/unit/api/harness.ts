@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { Registry } from 'prom-client';
@@ -44,6 +44,8 @@ import type { Paths } from '../../../src/paths/contract.ts';
 import { newIdentity, openLocalPeer, random, START, type TestClock } from '../local-peer.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 
+const pem = (type: string) => readFileSync(join(import.meta.dirname, `tls/test.${type}`));
+const TLS = { cert: pem('crt'), key: pem('key') };
 const DAY = 86_400_000;
 
 const PLAN = { from_seq: 1, changes: [], holders: [], incomplete: [], digest: '' };
@@ -116,6 +118,7 @@ export function createHarness(
     readonly version?: string;
     readonly trustedProxies?: readonly string[];
     readonly operatorNetworks?: readonly string[];
+    /** With it, `send` injects its requests, as if they had come over TLS from another host. */
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly overUplinks?: Paths;
@@ -279,7 +282,7 @@ export function createHarness(
     {
       host: '127.0.0.1',
       port: listen.port ?? 0,
-      tls: listen.tls,
+      tls: listen.tls ?? TLS,
       trustedProxies: listen.trustedProxies ?? [],
       operatorNetworks: listen.operatorNetworks,
       trustRoots: '/etc/arctic/trust-roots',

@@ -8,7 +8,7 @@ import { Duplex } from 'node:stream';
 import { setImmediate as turn } from 'node:timers/promises';
 import { connect as connectTls, type SecureVersion } from 'node:tls';
 import t, { type Test } from 'tap';
-import { sharePort } from '../../../src/api/http/plain-http.ts';
+import { sharePort } from '../../../src/api/http/shared-port.ts';
 import { tlsOptionsOf } from '../../../src/api/http/tls-options.ts';
 import { limitStrangers } from '../../../src/api/limits/strangers.ts';
 import { keyUpdates, SUITE } from './key-updates.ts';

@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import t from 'tap';
+import { Agent, request } from 'undici';
 import { systemClock } from '../../../events/clock.ts';
 import { limitConnections } from '../../../src/api/limits/connections.ts';
 import { createHeldBytes } from '../../../src/api/limits/held-bytes.ts';
@@ -204,7 +205,10 @@ t.test('a held connection is never local, and takes only requests that a member 
   const harness = createHarness(t, { isHeld: () => isHeld });
   await harness.bootstrap();
   const { port } = await harness.listening();
-  const status = async (path: string) => (await fetch(`http://127.0.0.1:${port}${path}`)).status;
+  const dispatcher = new Agent({ connect: { rejectUnauthorized: false } });
+  t.teardown(() => dispatcher.destroy());
+  const status = async (path: string) =>
+    (await request(`https://127.0.0.1:${port}${path}`, { dispatcher })).statusCode;
   t.equal(await status('/metrics'), 200);
   isHeld = true;
   for (const path of ['/metrics', '/v1/cluster/identity']) t.equal(await status(path), 403, path);

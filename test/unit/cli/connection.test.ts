@@ -1,7 +1,7 @@
 /** How the command line reaches an agent: endpoints, time limits, tokens, another cluster. */
 
 import dns from 'node:dns';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -9,7 +9,6 @@ import t from 'tap';
 import { openConnector } from '../../../cli/client/connector.ts';
 import { Unreachable } from '../../../cli/client/exchange.ts';
 import { Distrust } from '../../../cli/client/trust.ts';
-import { startFakeApi } from './fake-api.ts';
 import { createHome } from './run-cli.ts';
 import { LOCAL, OTHER, scene, writeConfig } from './scene.ts';
 
@@ -97,26 +96,6 @@ t.test('endpoints are tried in order, and the last good one is remembered', asyn
   const second = await home.run(['cluster', 'identity', '--debug']);
   t.notMatch(second.stderr, '127.0.0.1:9');
   t.equal(statSync(join(home.directory, 'arctic', 'cache.json')).mode & 0o777, 0o600);
-});
-
-t.test('an agent that was given a certificate is asked over TLS from then on', async (t) => {
-  const home = createHome();
-  const api = await startFakeApi(
-    { 'GET /livez': { body: {} }, 'POST /v1/cluster/sync': { body: { triggered: true } } },
-    'https',
-  );
-  t.teardown(async () => {
-    await api.close();
-    home.remove();
-  });
-  const plain = api.url.replace('https:', 'http:');
-  writeConfig(home, [plain]);
-  const sync = () => home.run(['cluster', 'sync']);
-  t.match(await sync(), { code: 0, stderr: `Note: ${plain} now uses TLS` });
-  t.match(await sync(), { code: 0, stderr: '' });
-  const config = readFileSync(join(home.directory, 'arctic', 'config.yaml'), 'utf8');
-  t.match(config, api.url);
-  t.notMatch(config, plain, 'no token goes out in the clear again');
 });
 
 t.test('a certificate that is not trusted is said to be that, with the remedy', (t) => {

@@ -1,10 +1,14 @@
-import { X509Certificate } from 'node:crypto';
+import { randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { createKnownCertificates } from '../../../cli/client/known-certificates.ts';
 import { chooseTarget } from '../../../cli/client/target.ts';
 import { judgeCertificate, parseFingerprint } from '../../../cli/client/trust.ts';
 import type { ConfigCluster } from '../../../cli/config/config.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
+import { peerIdOf } from '../../../events/proof/peer-id.ts';
+import { signCertificate, signerOf } from '../../../src/identity/certificate-proof.ts';
 import { matchSnapshot } from '../../snapshot.ts';
 import { createTranscript } from '../../transcript.ts';
 import { startFakeApi } from './fake-api.ts';
@@ -138,14 +142,17 @@ t.test('a credential of few scopes logs in, and keeps the name and the comments 
   );
 });
 
-t.test('a changed certificate gets no request, until a new login', async (t) => {
+t.test('a changed certificate without a member’s signature gets no secret, until a new login', async (t) => {
   const { home, api, login, config } = await laptop(t);
   await home.run([...login, '--fingerprint', SERVED], { stdin: SECRET });
   writeFileSync(home.configPath, config().replace(SERVED, ANOTHER));
   api.asked.length = 0;
   for (const more of [[], ['--url', api.url], ['--token', 'x']])
     t.match(await home.run(['peers', 'list', ...more]), { code: 4, stderr: /has changed.*arctic login/ });
-  t.same(api.asked, []);
+  t.same(
+    api.asked.filter(({ path, headers }) => path !== '/v1/cluster/identity' || headers.authorization),
+    [],
+  );
   t.match(await home.run(['login', api.url], { answers: ['y'] }), {
     code: 0,
     stderr: /Warning: .* has changed/,
@@ -201,12 +208,94 @@ t.test('a pin outranks the word of members', async (t) => {
   t.equal(judgeCertificate({ ...shown, fault: undefined }, pinned(base, ANOTHER)), 'trusted');
 });
 
-t.test('an address that is known with TLS is not probed in plain', async (t) => {
-  const config = { clusters: { [CLUSTER]: cluster }, preferences: {} };
+t.test('http:// to another host is only its address', async (t) => {
+  const plain = base.replace('https:', 'http:');
+  const peers = [{ peer_id: LOCAL, name: 'london', endpoints: [plain, base] }];
+  const config = {
+    current_cluster: CLUSTER,
+    clusters: { [CLUSTER]: { ...cluster, peers } },
+    preferences: {},
+  };
+  for (const given of [plain, base, undefined])
+    t.match(
+      chooseTarget(config, given, 'cluster', () => undefined),
+      { endpoints: { length: 1, 0: { base } }, unknown: false },
+    );
   t.match(
-    chooseTarget(config, 'http://agent.example:8080', 'cluster', () => undefined),
-    { endpoints: [{ base }], unknown: false },
+    chooseTarget(config, 'http://other.example:8080', 'cluster', () => undefined),
+    { endpoints: [{ base: 'https://other.example:8080' }] },
   );
+});
+
+t.test('a certificate is trusted by the signature of the member that belongs at its address', async (t) => {
+  const keyed = () => {
+    const signer = createSigner(randomBytes(32));
+    return {
+      sign: (message: Uint8Array) => signer.sign(message),
+      publicKey: signer.publicKey,
+      peerId: peerIdOf(signer.publicKey),
+    };
+  };
+  const [london, paris, stranger] = [keyed(), keyed(), keyed()];
+  const old = { ...keyed(), peerId: `peer_${ULID}` };
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const at = (name: string, scheme = 'http') => `${scheme}://${name}.example:8080`;
+  const peers = Object.entries({ london, paris, old }).map(([name, { peerId }]) => ({
+    peer_id: peerId,
+    name,
+    endpoints: [at(name)],
+  }));
+  let config = { clusters: { [CLUSTER]: { ...cluster, peers } }, preferences: {} };
+  const verdict = (
+    name: string,
+    by: typeof london,
+    { signed = SERVED, shown = SERVED, claims = by.peerId, token = '' } = {},
+  ) =>
+    createKnownCertificates({
+      configPath: home.configPath,
+      config: async () => config,
+      async changeConfig(change) {
+        config = change(config);
+      },
+      signerAt: async ({ fingerprint }) =>
+        signerOf(
+          {
+            peer_id: claims,
+            public_key: Buffer.from(by.publicKey).toString('base64'),
+            certificate_signature: signCertificate(by, signed),
+          },
+          fingerprint,
+        ),
+    }).stored({ token })({
+      base: at(name, 'https'),
+      fingerprint: shown,
+      fault: 'DEPTH_ZERO_SELF_SIGNED_CERT',
+    });
+
+  t.equal(await verdict('london', london), 'trusted');
+  t.equal(await verdict('unlisted', paris), 'trusted');
+  t.equal(await verdict('london', paris), 'unknown', 'another member');
+  t.equal(await verdict('unlisted', stranger), 'unknown');
+  t.equal(
+    await verdict('london', stranger, { claims: london.peerId }),
+    'unknown',
+    "a member's ID with another key",
+  );
+  t.equal(
+    await verdict('london', london, { shown: ANOTHER }),
+    'unknown',
+    "a member's answer, passed on by somebody else",
+  );
+  const token = `x.${btoa(JSON.stringify({ iss: stranger.peerId }))}.x`;
+  t.equal(await verdict('unlisted', stranger, { token }), 'trusted', 'the issuer of --token');
+  t.equal(
+    await verdict('unlisted', stranger, { claims: old.peerId }),
+    'unknown',
+    'a random ID proves nothing',
+  );
+  t.equal(await verdict('old', old), 'trusted', 'so its first certificate is pinned');
+  t.equal(await verdict('old', stranger, { claims: old.peerId, signed: ANOTHER, shown: ANOTHER }), 'changed');
 });
 
 t.test('a fingerprint is read as tools print it', async (t) => {

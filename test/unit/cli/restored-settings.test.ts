@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { readAgentSettings } from '../../../cli/config/agent-settings.ts';
 import { type Occupant, planRestoration, writeRestoration } from '../../../cli/files/restored-settings.ts';
-import { selfSign, tlsFiles } from '../../../cli/setup/certificate.ts';
+import { ensureCertificate, ownCertificatePaths } from '../../../src/identity/own-certificate.ts';
 
 function scene(t: Test, settings: string, hasCertificate = true) {
   const root = t.testdir({ work: { 'trust-roots': { 'root.pub': 'ours' } } });
   const [work, configDir, aside] = [join(root, 'work'), join(root, 'etc'), join(root, 'aside')];
   const tls = `API_TLS_CERT=${root}/elsewhere/cert.pem\nAPI_TLS_KEY=${root}/elsewhere/key.pem\n`;
   writeFileSync(join(work, 'arctic.env'), tls + settings);
-  if (hasCertificate) selfSign(tlsFiles('self-signed', work), undefined);
+  if (hasCertificate) ensureCertificate(ownCertificatePaths(work), undefined, Date.now());
   const env = { CONFIG_DIR: configDir, DATA_DIR: join(root, 'data') };
   return {
     root,
@@ -43,7 +43,7 @@ t.test('a bare host gets settings with which the agent starts', async (t) => {
 t.test('a backup without a certificate gets a new one', async (t) => {
   const { settings, notes } = scene(t, '', false).restore();
   t.ok(settings?.tls);
-  t.match(notes, /self-signed.*arctic login/);
+  t.match(notes, /self-signed.*Prometheus/);
 });
 
 t.test("the empty file of 'agent install' does not hide the settings", async (t) => {
@@ -63,9 +63,9 @@ t.test('a host whose own settings name a lost certificate gets it back', async (
 for (const occupant of ['same', 'other'] as const)
   t.test(`a certificate stays only on the peer that it was made for: ${occupant}`, async (t) => {
     const { own, restore, configDir, aside, saved } = scene(t, '');
-    const files = tlsFiles('self-signed', configDir);
-    own(`API_TLS_CERT=${files.cert}\nAPI_TLS_KEY=${files.key}\n`);
-    selfSign(files, undefined);
+    const files = ownCertificatePaths(configDir);
+    own(`API_TLS_CERT=${files.certPath}\nAPI_TLS_KEY=${files.keyPath}\n`);
+    ensureCertificate(files, undefined, Date.now());
     writeFileSync(join(configDir, 'trust-roots/root.pub'), 'theirs');
     const isOther = occupant === 'other';
     t.equal(restore(occupant).settings?.tls?.cert.equals(saved()), isOther);

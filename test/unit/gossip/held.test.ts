@@ -12,7 +12,7 @@ import type { PeerId } from '../../../events/brand.ts';
 import { systemClock as clock } from '../../../events/clock.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import type { Views } from '../../../projections/views.ts';
-import { sharePort } from '../../../src/api/http/plain-http.ts';
+import { sharePort } from '../../../src/api/http/shared-port.ts';
 import { createHeldConnections, type HeldDeps } from '../../../src/gossip/held/connections.ts';
 import type { SpareEnd } from '../../../src/gossip/held/contract.ts';
 import { heldEndpoint, splicedEndpoint } from '../../../src/gossip/held/endpoint.ts';

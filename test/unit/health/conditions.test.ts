@@ -171,7 +171,13 @@ t.test('the table answers every symptom of the troubleshooting page', async (t) 
     'MACVLAN interface missing',
     'Applied state does not match the database',
   ];
-  const noSymptom = ['Collecting debug information', 'Read the rules', 'Recovery steps', 'Replacing a host'];
+  const noSymptom = [
+    'The agent refuses plain HTTP',
+    'Collecting debug information',
+    'Read the rules',
+    'Recovery steps',
+    'Replacing a host',
+  ];
   const wanted = [...ours.filter((heading) => !noSymptom.includes(heading)), ...theirs];
   t.ok(ours.includes('Agent not responding'), 'the page was read');
   for (const symptom of wanted) t.ok(answered.has(symptom), symptom);

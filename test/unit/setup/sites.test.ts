@@ -328,14 +328,14 @@ t.test('a head office with a private address is asked for its public one', async
     ADVERTISE_TPROXY_PORT: '62000',
     ADVERTISE_TUNNEL_PORT: '52840',
   };
-  t.has(settingsOf(plan, directory), settings);
+  t.has(settingsOf(plan), settings);
   const flags = {
     'connect-sites': true,
     'advertise-address': 'hq.example:18080',
     'advertise-tproxy-port': '62000',
     'advertise-tunnel-port': '52840',
   };
-  t.has(settingsOf(await unattended(behindRouter, flags), directory), settings, 'flags give the same');
+  t.has(settingsOf(await unattended(behindRouter, flags)), settings, 'flags give the same');
   await t.rejects(unattended(behindRouter, { 'advertise-tunnel-port': '65536' }), /--advertise-tunnel-port/);
   t.equal((await attended(behindRouter, ['hub'])).plan.address, null, 'Enter keeps the private one');
 

@@ -39,7 +39,6 @@ t.test('a script has the plan of --first and Enter', async (t) => {
   const plan = await unattended();
   t.strictSame(plan, await attended());
   t.has(plan, {
-    tls: 'self-signed',
     transport: 'auto',
     reach: ['10.2.0.0/16'],
     uplinks: { uplinks: ['wan0', 'wan1'] },
@@ -49,6 +48,7 @@ t.test('a script has the plan of --first and Enter', async (t) => {
 });
 
 t.test('each answer in the summary has flags that give the same plan', async (t) => {
+  const pem = (type: string) => `${import.meta.dirname}/../api/tls/test.${type}`;
   const cases: readonly [Line['key'], (string | boolean)[], Flags][] = [
     ['join', ['first'], { first: true }],
     ['name', ['hq'], { name: 'hq' }],
@@ -56,7 +56,7 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
     ['address', ['192.0.2.1'], { 'advertise-address': '192.0.2.1' }],
     ['uplinks', ['wan1'], { uplinks: 'wan0', 'standby-uplinks': 'wan1' }],
     ['uplinks', [''], { uplinks: '' }],
-    ['tls', ['none'], { tls: false }],
+    ['tls', ['files', pem('crt'), pem('key')], { 'tls-cert': pem('crt'), 'tls-key': pem('key') }],
     ['reach', ['full'], { 'next-role': 'full' }],
     ['reach', ['limited', '10.7.0.0/16'], { 'next-reach': '10.7.0.0/16' }],
     ['nextClients', ['10.1.0.0/24'], { 'next-client-networks': '10.1.0.0/24' }],
@@ -76,7 +76,7 @@ t.test('each answer in the summary has flags that give the same plan', async (t)
 
 t.test('flags that contradict each other are refused', async (t) => {
   for (const [flags, fault] of [
-    [{ tls: false, 'tls-self-signed': true }, /--no-tls and --tls-self-signed contradict/],
+    [{ 'tls-cert': '/etc/cert.pem' }, /give both --tls-cert and --tls-key/],
     [{ 'next-role': 'full', 'next-reach': '10.0.0.0/8' }, /this flag applies only to a limited member/],
     [{ closed: false }, /--no-closed: this flag was removed/],
     [{ 'next-reach': '10.0.0.1/8' }, /--next-reach: .* host bits/],

@@ -26,7 +26,6 @@ export const worldIn =
     now: Date.UTC(2030, 0),
     unit: false,
     running: false,
-    canSelfSign: true,
     standing: undefined,
     isolatedLans: async () => [],
     meet: async () => ({}),

@@ -1,15 +1,8 @@
-/** Plain HTTP on the port of an API that has a certificate. */
-import type { RequestListener, Server } from 'node:http';
+/** Plain HTTP and TLS on one port. */
+import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
 import type { Clock } from '../../../events/clock.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { HOP_HEADER } from '../auth/hop.ts';
 import { hasWholeHello, MAX_HELLO_BYTES, TLS_HANDSHAKE } from './client-hello.ts';
-import { errorBody } from './error-answers.ts';
-
-const PUBLIC_PATHS = new Set(['/livez', '/readyz', '/v1/cluster/identity']);
-const SECRET_HEADERS = ['authorization', 'x-arctic-recovery'];
 
 export interface SharedPort {
   /** Closes the connections that have sent nothing. The HTTP server does not know them yet. */
@@ -64,38 +57,3 @@ export function sharePort(server: Server, clock: Pick<Clock, 'after'>, firstByte
   };
   return { closeSilent: close(silent), closeAll: close(open) };
 }
-
-/** Passes on every request over TLS, and of the plain ones only the public probes. */
-export const screenPlain =
-  (handler: RequestListener): RequestListener =>
-  (request, response) => {
-    const { socket, headers, method } = request;
-    if (socket instanceof TLSSocket) return handler(request, response);
-    const [path = ''] = (request.url ?? '').split('?');
-    // Command lines and agents switch to TLS after a hang-up. After an answer they would go on in plain, with their secrets.
-    if (
-      /^arctic-cli\b/.test(headers['user-agent'] ?? '') ||
-      path.startsWith('/v1/peer/') ||
-      HOP_HEADER in headers
-    )
-      return void socket.destroy();
-    const hasSecret = SECRET_HEADERS.some((name) => name in headers);
-    const reads = method === 'GET' || method === 'HEAD';
-    if (reads && PUBLIC_PATHS.has(path) && !hasSecret && !('x-arctic-peer' in headers))
-      return handler(request, response);
-    const host = /^[\w.:[\]-]{1,260}$/.test(headers.host ?? '') ? headers.host : 'HOST:PORT';
-    const url = `https://${host}${/^\/[\w./-]{0,200}$/.test(path) ? path : '/'}`;
-    const exposed = hasSecret ? ' Its token was sent unencrypted and was not used.' : '';
-    const refusal = new ArcticError(
-      'INVALID_REQUEST',
-      `this agent refuses the request in plain HTTP.${exposed} Use ${url}`,
-    );
-    const body = JSON.stringify(errorBody(refusal));
-    // No redirect: a client would follow it, and send its token in plain again with every request.
-    response.writeHead(refusal.status, {
-      'content-type': 'application/json; charset=utf-8',
-      'content-length': Buffer.byteLength(body),
-      connection: 'close',
-    });
-    response.end(body);
-  };
