@@ -22,6 +22,7 @@ import {
   unitIsActive,
 } from '../setup/install.ts';
 import { LAUNCHER } from '../setup/launcher.ts';
+import { requireChosenDefaults } from '../setup/old-defaults.ts';
 import { installRelease } from '../setup/release-file.ts';
 import { policyForbidsRestart, systemdRuns } from '../setup/systemd.ts';
 import { UNIT_NAME, unitIsEnabled, unitIsInstalled, unitPath } from '../setup/unit.ts';
@@ -132,6 +133,11 @@ export const inspectFirewall: typeof import('../../src/host/inspection.ts').insp
 export const inspectSite: typeof import('../../src/host/inspection.ts').inspectSite = async (...given) =>
   (await import('../../src/host/inspection.ts')).inspectSite(...given);
 
+/** The same for the settings that still have a default of 1.11. */
+export const inspectOldDefaults: typeof import('../../src/host/inspection.ts').inspectOldDefaults = async (
+  ...given
+) => (await import('../../src/host/inspection.ts')).inspectOldDefaults(...given);
+
 export type Inspection = Awaited<ReturnType<typeof inspect>>;
 
 /** Why this installation cannot run an agent. Undefined if its files are there and its code and binaries load. */
@@ -232,6 +238,7 @@ async function upgradeToThis(context: Context, root: string, restart: boolean): 
   if (root !== '') return { steps: installAgent(options), ...(await withSystemd(commands, root)) };
   await requireSoundInstallation();
   const events = await requireReadableData(context.version);
+  if (events > 0) await requireChosenDefaults(context.version, readAgentSettings({}), inspectOldDefaults);
   await dropStaleBootGuard();
   const previous = unitPath(root);
   const outcome =

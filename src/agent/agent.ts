@@ -25,6 +25,7 @@ import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
 import { createRunRecord } from './run-record.ts';
+import { createSafeDefaults } from './safe-defaults.ts';
 import { wireSilences } from './silences.ts';
 import { createTimeWatch } from './time-watch.ts';
 import { Unwinding } from './unwinding.ts';
@@ -126,7 +127,7 @@ async function assemble(
   const sharedAddress = createSharedAddressWatch({
     ...core,
     site: () => core.views.sites().get(core.views.peers.get(identity.peerId)?.site_id),
-    report: api.reportSharedAddress,
+    report: api.ownChanges.reportSharedAddress,
   });
   core.projections.bus.on('changed', (name) => name === 'peers' && sharedAddress.review());
   const time = createTimeWatch({ ...core, record: enforcement.record });
@@ -151,6 +152,7 @@ async function assemble(
     await undo.start('watch of the paths', paths);
     await undo.start('watch of the shared address', sharedAddress);
     await undo.start('watch of the pair', pair);
+    await undo.start('safe defaults', createSafeDefaults(core, api.ownChanges.makeSafe));
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

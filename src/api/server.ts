@@ -67,9 +67,9 @@ import { createLanes } from './limits/lanes.ts';
 import { createPacing } from './limits/pacing.ts';
 import { limitStrangers, type Strangers } from './limits/strangers.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
+import { createOwnChanges } from './own-changes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
-import { createAddressReporter } from './shared-address.ts';
 import { timelineEndpoints } from './timeline/endpoints.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { measurementEndpoints } from './traffic/measurements.ts';
@@ -96,7 +96,7 @@ export interface Api {
   readonly facts: { all(): Facts; traffic(): Facts };
   /** For the requests that pass Fastify by: CONNECT. */
   readonly vouch: Strangers['vouch'];
-  readonly reportSharedAddress: ReturnType<typeof createAddressReporter>;
+  readonly ownChanges: ReturnType<typeof createOwnChanges>;
   /** New connections get this certificate. */
   useCertificate(tls: ApiOptions['tls']): void;
   /** Listens; gives where. Refuses with UNAVAILABLE, naming the port and its setting, when it cannot. */
@@ -243,7 +243,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
   return {
     app,
     vouch: strangers.vouch,
-    reportSharedAddress: createAddressReporter(context),
+    ownChanges: createOwnChanges(context),
     facts: {
       all: () => factsOf(context),
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),

@@ -7,8 +7,10 @@ import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { comesBack } from '../kernel/loop-probe.ts';
 import { compareAddresses, defaultInterface } from './address.ts';
+import type { OldDefault, OldDefaultsInput } from './contract.ts';
 import { defaultLines } from './default-lines.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
+import { findOldDefaults } from './old-defaults.ts';
 import { type SiteOptions, surveySite } from './site.ts';
 import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from './snapshot.ts';
 
@@ -58,6 +60,9 @@ export const inspectFirewall = (options: SurveyOptions): Promise<Survey> =>
 
 export const inspectSite = (options: SiteOptions): Promise<Site> =>
   withKernel((kernel) => surveySite(options, { kernel, comesBack }));
+
+export const inspectOldDefaults = (input: OldDefaultsInput): Promise<readonly OldDefault[]> =>
+  withKernel((kernel) => findOldDefaults(input, { kernel, clock: systemClock }));
 
 /** Needs CAP_NET_ADMIN. */
 export async function inspectHost(options: {
