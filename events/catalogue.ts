@@ -261,6 +261,7 @@ export const CATALOGUE = {
     1,
     PeerForwardRulesSet,
     "A full member set whether a peer's forward rules decide on carried TCP.",
+    'joining',
   ),
   'peer.limited': row(
     'config',

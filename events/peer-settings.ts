@@ -58,10 +58,11 @@ const TABLE = {
   forward_rules: {
     kind: 'choice',
     choices: ['apply', 'skip'],
+    // Of a stored peer without the field. The commands give a new peer 'apply'.
     default: 'skip',
     placeholder: 'MODE',
     title: 'Forward Rules',
-    help: "Whether the forward rules of the peer's firewall decide on carried TCP, as they do on UDP ('apply'), or TCP skips them ('skip').",
+    help: "Whether the forward rules of the peer's firewall decide on carried TCP, as they do on UDP ('apply', as on every new peer), or TCP skips them ('skip').",
     added: { event: 'peer.forward_rules_set', feature: 'forwardRules' },
   },
   // These two have events and a fold of their own (roles/).

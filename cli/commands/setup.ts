@@ -223,10 +223,12 @@ export const setup: Run = async (outer, input) => {
   const work = workOf(outer, world, plan, did);
   const { context } = work;
   const { client, member } = await setUpOrStartOver(work, world, plan);
-  const forwarding = await chooseForwardRules(work, world, plan, client, {
-    isNew: isNew || (member !== undefined && world.standing?.others === 0),
-    member,
-  });
+  const forwarding = await chooseForwardRules(
+    work,
+    world,
+    client,
+    isNew || (member !== undefined && world.standing?.others === 0),
+  );
   // A later run must not restore a peer, trust root or setting that was since removed. Only the choices that are still due stay.
   const { site, onFailure, keepSource, transport } = plan;
   const due = {

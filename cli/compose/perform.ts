@@ -129,6 +129,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     }
     const settings = {
       ...changedIn(ADDED_PEER_SETTINGS, peer),
+      // A new peer does not start with the value of an absent field.
+      ...(peer.forward_rules && { forward_rules: peer.forward_rules }),
       // Another run may have admitted a full member.
       ...(isLimited ? {} : limit),
       ...(peer.client_networks?.length && (await ifKnown({ covers }))),

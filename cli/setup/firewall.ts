@@ -9,7 +9,7 @@ import type { Plan, Work } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { peersOf, readSites } from './carry-out.ts';
 import { networksIn } from './checks.ts';
-import { tryToApply } from './forward-rules.ts';
+import { setForwardRules } from './forward-rules.ts';
 import { likelyOffice } from './lans.ts';
 import { diagnose } from './outcome.ts';
 import { runProgram, systemdRuns } from './systemd.ts';
@@ -157,7 +157,7 @@ export async function openFirewall(
     return [];
   }
   if (agreed.length > 0) did(`allowed Arctic's traffic in ${name}`);
-  return [...agreed, ...(applies ? await tryToApply(work, client) : [])];
+  return [...agreed, ...(applies ? await setForwardRules(work, client, 'apply') : [])];
 }
 
 /** Setup's own test starts on this host, and so skips the chains that a client's packet meets. */

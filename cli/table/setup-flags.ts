@@ -256,13 +256,13 @@ export const SETUP_FLAGS = [
     value: 'MODE',
     choices: ['apply', 'skip'],
     summary:
-      "With 'apply', this host's forward rules decide on carried TCP, as they do on UDP. A host that joins takes the hub's value. On a first host, the default is 'apply' in the wizard, and 'skip' with --unattended or --yes.",
+      "With 'apply' (the default for a new host), this host's forward rules decide on carried TCP, as they do on UDP. With 'skip', they don't.",
   },
   {
     name: 'open-firewall',
     type: 'boolean',
     summary:
-      "Allow Arctic's traffic in ufw, firewalld or Docker, and its ports unless this host is a limited member. For ufw and firewalld, this also sets '--forward-rules apply'. To decline without being asked, use --no-open-firewall.",
+      "Allow Arctic's traffic in ufw, firewalld or Docker, and its ports unless this host is a limited member. To decline without being asked, use --no-open-firewall.",
   },
   {
     name: 'open-firewall-for',

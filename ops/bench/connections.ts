@@ -2,7 +2,7 @@
  * Holds idle connections between two branches through one hub, with no setting. It gives the hub's memory, and the rate of a
  * download beside them.
  *
- *   node --import=tsx ops/bench/connections.ts [--connections=50000] [--forward-rules=skip|apply]
+ *   node --import=tsx ops/bench/connections.ts [--connections=50000] [--forward-rules=apply|skip]
  *
  * Run it as root after `npm run build`.
  */
@@ -22,7 +22,7 @@ import { median } from './statistics.ts';
 const { values: options } = parseArgs({
   options: {
     connections: { type: 'string', default: '50000' },
-    'forward-rules': { type: 'string', default: 'skip' },
+    'forward-rules': { type: 'string', default: 'apply' },
   },
 });
 /** A pair of programs holds this many, so that each has enough descriptors and ports. */

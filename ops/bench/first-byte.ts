@@ -39,7 +39,11 @@ for (const { name, fetches, ...options } of LINKS) {
   const labs: Lab[] = [];
   try {
     for (const program of programs) {
-      const { lab, member, members } = await createCluster({ ...options, programOf: async () => program });
+      const { lab, member, members } = await createCluster({
+        ...options,
+        programOf: async () => program,
+        forwardRules: 'skip',
+      });
       labs.push(lab);
       for (const { identity } of labs.length === 3 ? members : [])
         await callerOf(member(0))('PUT', `/v1/peers/${identity.peer_id}`, { forward_rules: 'apply' });

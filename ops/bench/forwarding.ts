@@ -83,7 +83,10 @@ async function connectSites(
   rules: readonly object[] = [],
   appliesForwardRules = false,
 ): Promise<void> {
-  const { lab, member, members } = await createCluster({ programOf: async () => program });
+  const { lab, member, members } = await createCluster({
+    programOf: async () => program,
+    forwardRules: 'skip',
+  });
   labs.push(lab);
   for (const [at, { ipv4 }] of [SERVER_NETWORK, CLIENT_NETWORK].entries()) {
     const call = callerOf(member(at));

@@ -18,7 +18,7 @@ import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireUnowned } from './network-owner.ts';
-import { decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
+import { applyForwardRules, decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
 import { decideHandOver } from './replace.ts';
 import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
 import { siteOfInvitation } from './sites/grant.ts';
@@ -180,6 +180,8 @@ export function decideAdmitOnTerms(
       ...(consent && { consent }),
     };
     events.push({ type: 'peer.limited', entity: id, data });
+    // The event of its own bootstrap does not count for a limited member.
+    if (views.peers.get(id) === undefined) events.push(applyForwardRules(id));
   }
   const { client_networks } = terms;
   // Another site may have got the networks since the invitation, or while their former owner was no member.

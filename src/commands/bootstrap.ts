@@ -5,7 +5,7 @@ import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/net/data-ports.
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
 import { namingEvents } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { portNews } from './peers.ts';
+import { applyForwardRules, portNews } from './peers.ts';
 
 export interface BootstrapCommand {
   /** Verified against the trust roots already. */
@@ -91,6 +91,7 @@ export function decideBootstrap(
         },
       },
       ...namingEvents(views, clientId, command.credentialName),
+      applyForwardRules(context.localPeer),
     ],
     result: { peerId: context.localPeer, clusterId, clientId, licenseId: license.license_id },
   };

@@ -245,6 +245,13 @@ function entriesOf(views: Views, exit: PeerId): readonly PeerView[] {
   return views.peers.list().filter((peer) => isMember(peer) && entries.has(peer.id));
 }
 
+/** For every new peer. A stored peer without this event skips its forward rules. */
+export const applyForwardRules = (id: PeerId): AnyNewEvent => ({
+  type: 'peer.forward_rules_set',
+  entity: id,
+  data: { forward_rules: 'apply' },
+});
+
 /** The announcement of a peer's ports. While they are the `announced` ones, an operator's word stands. */
 export const portNews = (
   id: PeerId,

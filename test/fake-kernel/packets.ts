@@ -96,7 +96,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
   const registers = Buffer.alloc(80);
   const counted = new Map<string, Passage['counted'][number]>();
   const connection = { 3: word(0), 13: Buffer.alloc(16), 17: Buffer.alloc(2) };
-  let [mark, hasSocket, isTracked] = [0, false, false];
+  let [mark, hasSocket, isTracked, isTaken] = [0, false, false, false];
   let departure: Link | undefined;
 
   const at = (register: number) => registers.subarray(register < 8 ? register * 16 : (register - 4) * 4);
@@ -177,6 +177,11 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
     const against = (value: Buffer) => at(data.sreg).subarray(0, value.length).compare(value);
     const set = table.sets.find((one) => one.name === data.set);
     const keyIn = (register: number, types) => at(register).toString('hex', 0, keyLayout(types).length);
+    // The relay takes a forwarded SYN out of its queue.
+    if (name === 'queue' && departure !== undefined && data.number === listenPort) {
+      isTaken = true;
+      return { code: VERDICT.drop };
+    }
     if (NEUTRAL.includes(name)) return true;
     switch (name) {
       case 'immediate':
@@ -269,9 +274,8 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
     departure = state.links.find(({ index, up }) => up && index === route?.oif);
     // Linux forwards no packet that has been given to a socket.
     if (route?.type !== 'unicast' || departure === undefined || hasSocket) return undefined;
-    return ['forward', 'postrouting'].every(passesHook)
-      ? ({ end: 'left', device: departure.name } as const)
-      : undefined;
+    if (['forward', 'postrouting'].every(passesHook)) return { end: 'left', device: departure.name } as const;
+    return isTaken ? ({ end: 'captured', mark } as const) : undefined;
   }
 
   return { ...(follow() ?? { end: 'dropped' }), counted: [...counted.values()] };

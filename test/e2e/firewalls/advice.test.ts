@@ -27,7 +27,7 @@ const LEGACY = [
 const UNDO = `nft delete table ip host || true
   for table in raw nat filter; do iptables-legacy -w -t $table -F; done; iptables-legacy -w -P FORWARD ACCEPT`;
 
-const cluster = await createCluster();
+const cluster = await createCluster({ forwardRules: 'skip' });
 const { lab, member } = cluster;
 t.teardown(() => lab.destroy());
 const { sh, route } = siteOf(lab, member(0), member(1));

@@ -9,7 +9,7 @@ import { serve } from '../scenes/watched-line.ts';
 const HOOKS = ['filter hook prerouting', 'filter hook input', 'filter hook forward', 'route hook output'];
 const [CLIENT, ENTRY, EXIT] = ['10.91.1.2', '10.91.2.1', '10.91.3.1'];
 
-const { lab, member } = await createCluster({ env: { PATH: '' } });
+const { lab, member } = await createCluster({ env: { PATH: '' }, forwardRules: 'skip' });
 t.teardown(() => lab.destroy());
 const entry = member(0);
 const site = siteOf(lab, entry, member(1));

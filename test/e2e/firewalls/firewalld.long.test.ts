@@ -12,7 +12,7 @@ import { serve } from '../scenes/watched-line.ts';
 requirePrograms({ firewalld: 'firewalld', 'dbus-daemon': 'dbus-daemon' });
 
 t.test('firewalld', { timeout: 900_000 }, async (t) => {
-  const cluster = await createCluster();
+  const cluster = await createCluster({ forwardRules: 'skip' });
   const { lab, member } = cluster;
   t.teardown(() => lab.destroy());
   const site = siteOf(lab, member(0), member(1));

@@ -20,7 +20,7 @@ const [SOCK_DGRAM, SOL_UDP, UDP_SEGMENT, MSG_DONTWAIT] = [2, 17, 103, 0x40];
 const BODY = randomBytes(300_000);
 
 const addon = loadAddon();
-const cluster = await createCluster();
+const cluster = await createCluster({ forwardRules: 'skip' });
 const { lab } = cluster;
 t.teardown(() => lab.destroy());
 const call = callerOf(cluster.member(0));

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { applied } from '../scenes/barrier.ts';
-import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
+import { createCluster, eventually } from '../scenes/cluster.ts';
 import { siteOf } from '../scenes/routed-site.ts';
 
 const SERVER = `
@@ -27,8 +27,6 @@ const QUEUE_PROGRAM = readFileSync('test/e2e/firewalls/packet-queue.py', 'utf8')
 const { lab, member, members } = await createCluster();
 t.teardown(() => lab.destroy());
 const { sh, route } = siteOf(lab, member(0), member(1));
-for (const { identity } of members)
-  await callerOf(member(0))('PUT', `/v1/peers/${identity.peer_id}`, { forward_rules: 'apply' });
 await route();
 await applied(members);
 lab.spawn('server', ['python3', '-c', SERVER]);

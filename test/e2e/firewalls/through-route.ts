@@ -15,7 +15,10 @@ export async function openedPorts(
   seeds: number,
   program?: readonly string[],
 ): Promise<readonly string[]> {
-  const { lab, member } = await createCluster(program && { programOf: async () => program });
+  const { lab, member } = await createCluster({
+    forwardRules: 'skip',
+    ...(program && { programOf: async () => program }),
+  });
   t.teardown(() => lab.destroy());
   const { sh, ask, serve, route, path } = siteOf(lab, member(0), member(1));
   for (const port of PORTS) await serve('exit', port);

@@ -26,7 +26,7 @@ export async function createSite(
   settings: object = {},
   program: readonly string[] = arcticCommand(),
 ) {
-  const { lab, member } = await createCluster({ programOf: async () => program });
+  const { lab, member } = await createCluster({ programOf: async () => program, forwardRules: 'skip' });
   t.teardown(() => lab.destroy());
   const memberOf = (host: Gateway) => member(GATEWAYS.indexOf(host));
   const call = async (host: Gateway, ...request: Parameters<ReturnType<typeof callerOf>>) =>

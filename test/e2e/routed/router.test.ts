@@ -109,6 +109,9 @@ async function play(t: Test, seed: number): Promise<void> {
   const [hq, paris, rome] = scene.company.offices;
   const [routed, arctic] = [await build(t, scene, 'routed'), await build(t, scene, 'none')];
   const members = await connectOffices(arctic.lab, scene.company, FEW_FILES);
+  for (const { identity } of members)
+    await callerOf(members[0])('PUT', `/v1/peers/${identity.peer_id}`, { forward_rules: 'skip' });
+  await applied(members);
   await Promise.all([routed, arctic].map((one) => whenConnected(scene, one)));
   const { lab, tell, pathOf, probe, hold } = arctic;
   await lab.exec('core', [

@@ -160,6 +160,8 @@ export interface TestCluster {
 export interface ClusterOptions extends LabOptions {
   /** False: everybody stays a cluster of its own. */
   readonly join?: boolean;
+  /** In place of the default of a new peer. */
+  readonly forwardRules?: 'skip';
   readonly env?: Readonly<Record<string, string>>;
   /** Settings of one host beside those. */
   readonly envOf?: (host: LabHost) => Promise<Readonly<Record<string, string>>>;
@@ -201,6 +203,10 @@ export async function createCluster(options: ClusterOptions = {}): Promise<TestC
     const members: Member[] = [];
     for (const agent of agents)
       members.push(await bootstrap(agent, issuer.issue(options.license), agent.host.name));
+    for (const one of options.forwardRules ? members : [])
+      await callerOf(one)('PUT', `/v1/peers/${one.identity.peer_id}`, {
+        forward_rules: options.forwardRules,
+      });
     const member = (index: number): Member => {
       const found = members[index];
       if (found === undefined) throw new Error(`no member ${index}`);

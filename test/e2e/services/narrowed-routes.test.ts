@@ -53,7 +53,7 @@ try: s.recv(1)
 except ConnectionResetError: print('reset', flush=True)`;
 
 t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
-  const cluster = await createCluster();
+  const cluster = await createCluster({ forwardRules: 'skip' });
   const { lab, member } = cluster;
   t.teardown(() => lab.destroy());
   const [call, atExit] = [callerOf(member(0)), callerOf(member(1))];

@@ -141,7 +141,7 @@ export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Pro
   t.strictSame(
     JSON.parse(await gateways.sh('hq', 'arctic peers list --json')).map(({ forward_rules }) => forward_rules),
     OFFICES.map(() => 'apply'),
-    "the wizard chooses apply, and each limited branch takes the hub's value",
+    'every new host has apply',
   );
   await allReach(OFFICES, 'a fourth office');
   isPrivate('a fourth office');

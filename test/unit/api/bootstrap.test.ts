@@ -46,7 +46,13 @@ t.test('bootstrap with a verified license makes a cluster, once', async (t) => {
   t.match(answer.body, { peer_id: identity.peerId, max_nodes: 3, max_services: 4 });
   t.same(
     log.read({ stream: 'config' }).map((event) => event.type),
-    ['cluster.created', 'license.installed', 'peer.registered', 'credential.created'],
+    [
+      'cluster.created',
+      'license.installed',
+      'peer.registered',
+      'credential.created',
+      'peer.forward_rules_set',
+    ],
   );
   t.notMatch(JSON.stringify(log.read({})), answer.body.client_secret, 'the secret is not in the log');
   t.notMatch(harness.lines.join(''), answer.body.client_secret, 'nor in the log lines');

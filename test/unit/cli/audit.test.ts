@@ -140,12 +140,12 @@ t.test('history is exported, verified, replayed and compared, live and offline',
       t.notOk(existsSync(at('slip')), 'no file passes for an export');
     }
 
-    const forged = lines.with(5, (lines[5] ?? '').replace('"kind":"client"', '"kind":"system"'));
+    const forged = lines.with(6, (lines[6] ?? '').replace('"kind":"client"', '"kind":"system"'));
     writeFileSync(at('forged.jsonl'), `${forged.join('\n')}\n`);
     writeFileSync(at('short.jsonl'), `${lines.toSpliced(7, 1).join('\n')}\n`);
     const bad = await run('audit', 'verify', at('forged.jsonl'));
     t.equal(bad.code, 1);
-    t.match(bad.stdout, /forged\.jsonl:6: event evt_/);
+    t.match(bad.stdout, /forged\.jsonl:7: event evt_/);
     t.match(
       (await run('audit', 'verify', at('short.jsonl'))).stdout,
       /short\.jsonl:8: line 8 is missing before it/,
