@@ -106,7 +106,8 @@ t.test('a summary spares the site without an alarm, and churn costs few events',
     t.strictSame((await json('hq', 'compose diff ./cluster.yaml')).changes, [], 'also in a file');
     await call('hq', 'DELETE', `${path}/routes/1`);
     await run('hq', 'compose rollback --yes');
-    t.match((await call('hq', 'GET', path)).routes, [{ include_site: null }], 'and after a rollback');
+    const [, restored] = (await call('hq', 'GET', path)).routes;
+    t.match(restored, { dest_cidr: '0.0.0.0/0', include_site: null }, 'and after a rollback');
   }),
 );
 

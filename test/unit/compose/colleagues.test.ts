@@ -38,6 +38,7 @@ const service = (name: string, limit: number, cidrs = ['10.1.0.0/16']) => ({
   name,
   source_peer: 'london',
   target_peer: 'paris',
+  on_failure: 'direct',
   qos: { bandwidth_limit_mbps: limit },
   routes: cidrs.map((dest_cidr) => ({ priority: 1, dest_cidr })),
 });
