@@ -15,7 +15,7 @@ const SYN_ACK = 'tcp flags & (syn | ack) == syn | ack';
 
 t.setTimeout(260_000);
 t.test('late answers', { timeout: 240_000 }, async (t) => {
-  const cluster = await createCluster();
+  const cluster = await createCluster({ forwardRules: 'skip' });
   const { lab } = cluster;
   t.teardown(() => lab.destroy());
   const server = lab.spawn('server', [process.execPath, '-e', SERVER]);
