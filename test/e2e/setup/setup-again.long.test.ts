@@ -85,7 +85,7 @@ t.test(
     await first.leaves();
     await run(
       'rome',
-      `setup --no-unit --yes --name rome --join ${(await json('entry', 'peers invite')).token}`,
+      `setup --no-unit --yes --no-service --name rome --join ${(await json('entry', 'peers invite')).token}`,
     );
     await isWhole();
 
@@ -108,11 +108,11 @@ t.test(
     await isWhole();
     t.equal((await json('rome', 'services list')).length, 1);
 
-    const setup = `setup --no-unit --yes --name exit --join ${await rebuild('exit', 'entry')}`;
+    const setup = `setup --no-unit --yes --no-service --name exit --join ${await rebuild('exit', 'entry')}`;
     const script = await run('exit', setup);
     t.match(
       script,
-      { code: 0, stdout: /^Failed: .*\n +arctic peers replace peer_\w+$/ms },
+      { code: 6, stdout: /^Failed: .*\n +arctic peers replace peer_\w+$/ms },
       'a script is not asked',
     );
     t.match(await run('exit', `${setup} --replace exit`), {

@@ -35,7 +35,7 @@ t.test('a script that joined with the wrong license starts over with --restart',
     (await lab.cli('exit', ['peers', 'invite', '--json'], { env: exit.env })).stdout,
   );
   t.match((await run('entry', `--join ${token}`)).stderr, /license mismatch.*add --restart/s);
-  t.match(await run('entry', `--restart --join ${token}`), {
+  t.match(await run('entry', `--restart --no-service --join ${token}`), {
     code: 0,
     stdout: /one of 2 hosts/,
   });

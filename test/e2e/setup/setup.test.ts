@@ -157,8 +157,8 @@ t.test(
     const services = JSON.parse((await run('entry', 'services list --json')).stdout);
     t.match(
       services,
-      { length: 1, 0: { transport_type: 'auto', route_count: 1, verdict: { traffic: 'carried' } } },
-      "a script gets the wizard's transport",
+      { length: 2, 0: { transport_type: 'auto', route_count: 1, verdict: { traffic: 'carried' } } },
+      "a script gets the wizard's transport and its way back",
     );
     const own = await lab.cli('entry', 'setup --no-unit --yes --dest-cidr 10.91.1.0/24'.split(' '), {
       env: entry.env,

@@ -4,6 +4,7 @@ import { createIds } from '../../../events/ids.ts';
 import { ClusterIdentity } from '../../../src/api/schemas/cluster.ts';
 import { BootstrapAnswer, License } from '../../../src/api/schemas/license.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { agentStarted, operator } from '../events/given-log.ts';
 import { random } from '../local-peer.ts';
 import { createHarness } from './harness.ts';
 
@@ -34,6 +35,20 @@ t.test('an agent without a cluster answers only what it should', async (t) => {
     t.equal(answer.status, 412, `${method} ${path}`);
     t.equal(answer.body.code, 'NOT_BOOTSTRAPPED');
   }
+});
+
+t.test('a day after its first start, an agent takes a bootstrap only from its own host', async (t) => {
+  const from = (remoteAddress: string, age: number, headers = {}) => {
+    const { send, license, log, clock } = createHarness(t);
+    log.append([agentStarted], operator);
+    clock.advance(age);
+    log.append([agentStarted], operator);
+    return send('POST', '/v1/bootstrap', { body: { license: license() }, remoteAddress, headers });
+  };
+  t.match(await from('198.51.100.7', DAY - 60_000), { status: 201 });
+  t.match(await from('198.51.100.7', DAY), { status: 403, body: { error: /only from its own host/ } });
+  t.match(await from('127.0.0.1', DAY, { 'x-forwarded-for': '198.51.100.7' }), { status: 403 });
+  t.match(await from('127.0.0.1', DAY), { status: 201 });
 });
 
 t.test('bootstrap with a verified license makes a cluster, once', async (t) => {

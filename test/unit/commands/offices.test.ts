@@ -12,6 +12,7 @@ import { lookUpRoute } from '../../../projections/lookup.ts';
 import { exceptedNetworks } from '../../../projections/sites/internet.ts';
 import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
+import { requireAddTerms } from '../../../src/commands/admission-terms.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
 import { decideReverseService } from '../../../src/commands/reverse.ts';
@@ -31,6 +32,22 @@ const create = (name, source_peer_id, target_peer_id, routes, more = {}) => ({
   kind: 'create_service',
   settings: { name, source_peer_id, target_peer_id, ...more },
   routes: routes.map((one) => ({ priority: 1, ...one })),
+});
+
+t.test('peers add makes a limited member, and puts a gateway in its former place', async (t) => {
+  const { branch, run } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  const termsOf = (address, more = {}, isActive = false) =>
+    run((now, at) => ({ events: [], result: requireAddTerms(now, { address, ...more }, () => isActive, at) }))
+      .result;
+  const [former, other] = ['paris.example:8080', 'new.example:8080'];
+  t.hasStrict(termsOf(other), { reach: [], replaces: undefined });
+  t.equal(termsOf(other, { role: 'full' }).reach, undefined);
+  t.hasStrict(termsOf(former), { reach: [], replaces: paris });
+  t.equal(termsOf(former, {}, true).replaces, undefined, 'a gateway that answers stays');
+  run((now, at) => decideRemovePeer(now, paris, 0, at));
+  t.hasStrict(termsOf(former), { reach: [], replaces: paris }, 'also after peers delete');
+  t.throws(() => termsOf(other, { merge: true, role: 'limited' }), /cannot be merged/);
 });
 
 t.test('one event changes every direction, and a deleted site leaves no route', async (t) => {
