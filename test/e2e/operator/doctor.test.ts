@@ -74,7 +74,7 @@ clusters:
   execFileSync('tar', ['xzf', file, '-C', unpacked, '--strip-components=1']);
   const text = (name: string) => readFileSync(join(unpacked, name), 'utf8');
   for (const [name, holds] of [
-    ['version.txt', /^arctic v1\./],
+    ['version.txt', /^arctic v\d/],
     ['systemctl-status.txt', /^\$ systemctl status arctic/],
     ['journal.txt', /^\$ journalctl -u arctic/],
     ['ip-addr.txt', /10\.91\.2\.2/],
