@@ -41,12 +41,13 @@ t.test('peers add makes a limited member, and puts a gateway in its former place
     run((now, at) => ({ events: [], result: requireAddTerms(now, { address, ...more }, () => isActive, at) }))
       .result;
   const [former, other] = ['paris.example:8080', 'new.example:8080'];
-  t.hasStrict(termsOf(other), { reach: [], replaces: undefined });
+  const placeOf = ({ reach, replaces }) => [reach, replaces];
+  t.strictSame(placeOf(termsOf(other)), [[], undefined]);
   t.equal(termsOf(other, { role: 'full' }).reach, undefined);
-  t.hasStrict(termsOf(former), { reach: [], replaces: paris });
+  t.strictSame(placeOf(termsOf(former)), [[], paris]);
   t.equal(termsOf(former, {}, true).replaces, undefined, 'a gateway that answers stays');
   run((now, at) => decideRemovePeer(now, paris, 0, at));
-  t.hasStrict(termsOf(former), { reach: [], replaces: paris }, 'also after peers delete');
+  t.strictSame(placeOf(termsOf(former)), [[], paris], 'also after peers delete');
   t.throws(() => termsOf(other, { merge: true, role: 'limited' }), /cannot be merged/);
 });
 
