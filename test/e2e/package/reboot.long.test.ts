@@ -53,6 +53,8 @@ ExecStart=sh -c 'while :; do echo "<plaintext>" | socat -u - UDP:${SERVER}:514 2
 END
   mkdir /etc/systemd/system/arctic-guard.service.d
   printf '[Service]\\nExecStartPre=sleep 3\\n' >/etc/systemd/system/arctic-guard.service.d/slow.conf
+  mkdir -p /etc/systemd/system/nftables.service.d
+  printf '[Service]\\nExecStop=\\nExecStop=sh -c "echo flush ruleset >/var/lib/saved.nft; nft flush ruleset"\\n' >/etc/systemd/system/nftables.service.d/save.conf
   systemctl add-wants sysinit.target sender; systemctl enable --now nftables netfilter-persistent`;
 
 t.setTimeout(1_800_000);
@@ -125,10 +127,13 @@ t.test('nothing is readable during a reboot', { timeout: 1_800_000 }, async (t) 
     await carries();
   }
 
-  await branch.sh('systemctl stop nftables; ! nft list table inet filter; systemctl start nftables');
+  await branch.sh(
+    'systemctl stop nftables; ! nft list table inet filter; systemctl start nftables; rm /var/lib/saved.nft',
+  );
   await branch.powerOff();
   t.strictSame(leaks(), [], 'a shutdown after the firewall was stopped and started');
   await branch.boot();
+  t.match(await branch.sh('cat /var/lib/saved.nft'), 'flush ruleset', "the operator's own command has run");
   await branch.sh('systemctl stop arctic');
   await reboot();
   t.strictSame(leaks(), [], 'a shutdown without the agent');
