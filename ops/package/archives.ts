@@ -51,7 +51,7 @@ function stageFiles(tree: Tree, stage: string): void {
   mkdirSync(join(stage, 'usr/bin'));
   symlinkSync('../lib/arctic/bin/arctic', join(stage, 'usr/bin/arctic'));
   const units = join(tree.directory, 'ops/systemd');
-  for (const unit of filesOf(units).filter((file) => file.endsWith('.service')))
+  for (const unit of filesOf(units).filter((file) => /^[^/]+\.service$/.test(file)))
     cpSync(join(units, unit), join(stage, 'usr/lib/systemd/system', unit));
   cpSync(join(units, '80-arctic.rules'), join(stage, 'usr/lib/udev/rules.d/80-arctic.rules'));
   cpSync(join(units, 'arctic.sysusers'), join(stage, 'usr/lib/sysusers.d/arctic.conf'));

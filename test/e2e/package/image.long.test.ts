@@ -116,7 +116,14 @@ t.test('the image', { timeout: 1_800_000 }, async (t) => {
   await t.resolves(exit.arctic('log verify --full --db /var/lib/arctic/backup.tar.gz'), 'without a /tmp');
 
   const before = await members();
+  const guardUnit = blocksOf('containers.md').take('systemd-escape', { CONTAINER: entry.container });
+  await entry.sh(guardUnit.replaceAll('docker ', 'podman '));
   await Promise.all([entry, exit].map((one) => one.powerOff().then(one.boot)));
+  t.match(
+    await entry.sh('journalctl -b -t arctic-guard'),
+    'loaded table',
+    'the host has loaded the guard before the container',
+  );
   await t.resolves(eventually('traffic is carried', carries, 120_000), 'after a boot of both hosts');
   await entry.compose('down');
   await entry.up();
