@@ -130,7 +130,11 @@ async function assemble(
     report: api.ownChanges.reportSharedAddress,
   });
   core.projections.bus.on('changed', (name) => name === 'peers' && sharedAddress.review());
-  const time = createTimeWatch({ ...core, record: enforcement.record });
+  const time = createTimeWatch({
+    ...core,
+    record: enforcement.record,
+    onResumed: peering.gossip.replaceKeys,
+  });
   const recordStop = (reason: string): void => {
     time.stop(core.record);
     silences.stop();

@@ -19,10 +19,12 @@ export interface TimeWatchDeps {
   readonly log: Pick<LogReader, 'origin' | 'head' | 'recordedAt' | 'clockCorrection'>;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
+  /** The agent was paused, or its clock has jumped ahead. A resumed memory snapshot shows as either. */
+  readonly onResumed?: () => void;
   readonly logger: { warn(fields: object, text: string): void };
 }
 
-export function createTimeWatch({ clock, log, record, logger }: TimeWatchDeps) {
+export function createTimeWatch({ clock, log, record, onResumed, logger }: TimeWatchDeps) {
   const entity = log.origin;
   const read = () => ({ wall: clock.now(), monotonic: clock.monotonic(), head: log.head });
   let last = read();
@@ -47,6 +49,7 @@ export function createTimeWatch({ clock, log, record, logger }: TimeWatchDeps) {
     if (Math.abs(step_ms) >= MIN_STEP_MS)
       events.push({ type: 'clock.stepped', entity, data: { step_ms, after: lastBeforeStep(now) } });
     last = now;
+    if (elapsed >= MIN_PAUSE_MS || step_ms >= MIN_STEP_MS) onResumed?.();
     if (events.length > 0) write(events);
   }
 

@@ -104,6 +104,8 @@ export interface GossipService extends Gossip {
   reconnect(): void;
   /** Repeats the handshake with every peer, so that each gets this host's current profile. */
   renewSessions(): void;
+  /** See `Machine.replaceKeys`. */
+  replaceKeys(): void;
   /** Call often while connections wait for the peer: it is then tried once a second. True while it answers. */
   hurry(peer: PeerId): boolean;
   isSilent: Machine['isSilent'];
@@ -298,6 +300,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       return networks;
     },
     renewSessions: machine.renewSessions,
+    replaceKeys: machine.replaceKeys,
     sightings: machine.sightings,
     forgetSightings: machine.forgetSightings,
     dataEndpoints: machine.dataEndpoints,

@@ -45,6 +45,8 @@ export const RENEW_AFTER = 3_600_000;
 export const RENEW_GRACE = 60_000;
 /** How long the replaced session still opens messages under way, ms: above every request time-out. */
 export const RETIRE_AFTER = 60_000;
+/** After a pause the old keys last this long at most, ms: time for a failed handshake and a second one. */
+export const REPLACE_WITHIN = 3 * HANDSHAKE_TIMEOUT;
 /** A session that could not be renewed dies at this age, ms. */
 export const SESSION_MAX_AGE = 2 * RENEW_AFTER;
 

@@ -53,6 +53,8 @@ export interface Sessions extends CarrierKeys {
   /** Ends one session, or all with a peer, now. */
   end(session: Session, reason: RetireReason): void;
   endAll(peer: PeerId, reason: RetireReason): void;
+  /** Every present session ends by this monotonic time. */
+  expireBy(deadline: number): void;
   /** Ends what is due at this monotonic time. */
   sweep(now: number): void;
   tunnel(peer: PeerId, epoch: number): TunnelKeys | undefined;
@@ -165,6 +167,9 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       // Otherwise the end of one would make the next current, and the engines would dial under it.
       ofPeer.delete(peer);
       for (const session of all) end(session, reason);
+    },
+    expireBy(deadline) {
+      for (const session of byId.values()) session.endsAt = Math.min(session.endsAt ?? deadline, deadline);
     },
     sweep(now) {
       for (const session of byId.values()) {

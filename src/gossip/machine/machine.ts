@@ -17,6 +17,7 @@ import {
   HANDSHAKE_TIMEOUT,
   JOIN_PULL_TIMEOUT,
   PUSH_ALL_LIMIT,
+  REPLACE_WITHIN,
   requestTimeout,
   SKEW_LIMIT,
 } from '../parameters.ts';
@@ -116,6 +117,8 @@ export interface Machine {
   ownFork: Rewinds['ownFork'];
   locksOut(id: string): boolean;
   renewSessions(): void;
+  /** Also gives up the present keys soon, even if no handshake succeeds: another run from a snapshot may have used their nonces. */
+  replaceKeys(): void;
   /** See `Membership.hurry`. */
   hurry(peer: PeerId): boolean;
   /** The peer has missed its last ping, or has never answered. */
@@ -727,6 +730,13 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     renewSessions() {
       for (const link of links.values()) link.renew = true;
+    },
+    replaceKeys() {
+      sessions.expireBy(clock.monotonic() + REPLACE_WITHIN);
+      for (const link of links.values()) {
+        link.renew = true;
+        link.nextTryAt = 0;
+      }
     },
   };
 }

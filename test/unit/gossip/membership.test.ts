@@ -1,6 +1,7 @@
 import t from 'tap';
 import { atOnce } from '../../../events/slices.ts';
 import { timeOf, ZERO_HLC } from '../../../events/time/hlc.ts';
+import { createTimeWatch } from '../../../src/agent/time-watch.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { SKEW_LIMIT } from '../../../src/gossip/parameters.ts';
 import { World } from '../../simulation/world.ts';
@@ -146,6 +147,38 @@ t.test('sessions are renewed hourly, make before break, with no event and no mes
   world.time.advance(3 * HOUR);
   t.same([a.log.head, b.log.head], heads);
   t.ok(a.running.sessions.size <= 4, 'nothing piles up');
+});
+
+t.test('after a pause the keys are replaced at once, and given up even without a handshake', async (t) => {
+  const world = new World(7);
+  const [a, b] = world.cluster(2, { heartbeat: 5_000 });
+  if (!a || !b) throw new Error('two hosts are needed');
+  const current = () => a.running.sessions.current(b.peerId)?.sessionId;
+  const clock = world.time.clock();
+  let step = 0;
+  const watch = createTimeWatch({
+    clock: { ...clock, now: () => clock.now() + step },
+    log: a.log,
+    record() {},
+    onResumed: a.running.replaceKeys,
+    logger: { warn() {} },
+  });
+  watch.start();
+  world.time.advance(30_000);
+  const first = current();
+  step += 600_000;
+  world.time.advance(3_000);
+  const second = current();
+  t.not(second, first);
+  t.equal(b.running.sessions.current(a.peerId)?.sessionId, second);
+  world.time.advance(20_000);
+  t.same([a.running.sessions.byId(first), current()], [undefined, second]);
+  t.equal(a.local('peer.unreachable').length, 0);
+  b.kill();
+  step += 600_000;
+  world.time.advance(18_000);
+  t.equal(current(), undefined);
+  watch.stop(() => {});
 });
 
 t.test('both sides starting at once end with one preferred session, the same on both', async (t) => {
