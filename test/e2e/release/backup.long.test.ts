@@ -4,16 +4,19 @@ import { join } from 'node:path';
 import t from 'tap';
 import { arcticCommand, operatorEnvironment } from '../../../ops/lab/agent.ts';
 import { releaseCommand, releasesToTest } from '../../../ops/lab/release.ts';
+import { ensureCertificate, ownCertificatePaths } from '../../../src/identity/own-certificate.ts';
 import { createTlsSite } from '../scenes/tls-site.ts';
 
 for (const release of releasesToTest())
   t.test(`${release}: a backup with a certificate`, { timeout: 600_000 }, async (t) => {
     const [released, current] = [await releaseCommand(release), arcticCommand()];
-    const { lab, start, certificateOf } = await createTlsSite(t);
+    const { lab } = await createTlsSite(t);
     const host = lab.host('exit');
     const file = join(lab.directory, 'backup.tar.gz');
     const own = { DATA_DIR: join(host.directory, 'data'), CONFIG_DIR: join(host.directory, 'config') };
-    const tls = { API_TLS_CERT: certificateOf('exit'), API_TLS_KEY: join(host.directory, 'api.key') };
+    const paths = ownCertificatePaths(lab.directory);
+    ensureCertificate(paths, undefined, Date.now());
+    const tls = { API_TLS_CERT: paths.certPath, API_TLS_KEY: paths.keyPath };
     const bare = { DATA_DIR: join(lab.directory, 'data'), CONFIG_DIR: join(lab.directory, 'config') };
     const run = (program: readonly string[], env: Record<string, string>, ...words: string[]) =>
       lab.exec('exit', [...program, ...words], { env: { ...operatorEnvironment(host), ...env } });
@@ -22,7 +25,7 @@ for (const release of releasesToTest())
       [released, current],
       [current, released],
     ] as const) {
-      await start('exit', { program: maker });
+      await lab.startAgent('exit', { program: maker, env: tls });
       await run(maker, { ...own, ...tls }, 'backup', file, '--yes');
       await lab.agents.at(-1)?.stop();
       for (const directory of Object.values(bare)) rmSync(directory, { recursive: true, force: true });
