@@ -1,6 +1,8 @@
 import { EXIT } from '../../events/errors.ts';
 import type { Client } from '../client/client.ts';
+import { Unreachable } from '../client/exchange.ts';
 import { clusterOfIdentity, currentCluster, peerOf } from '../client/target.ts';
+import { isThisHost } from '../client/this-host.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure } from '../failure.ts';
@@ -48,6 +50,15 @@ export async function clientOf(
   return context.clientFor(base, config);
 }
 
+/** The peers of the file have answered with any certificate, but the credential goes only to one that is verified. */
+async function isTrusted(client: Client): Promise<boolean> {
+  if (isThisHost(client.endpoint().base)) return true;
+  return client.get('/livez', { open: true }).then(
+    () => true,
+    ({ cause }: Error) => !(cause instanceof Unreachable && cause.distrusted),
+  );
+}
+
 interface Member {
   readonly peer: PeerSpec;
   readonly base: string;
@@ -92,16 +103,14 @@ export async function findCoordinator(context: Context, request: CoordinatorRequ
         Number(b.cluster === current) - Number(a.cluster === current) ||
         Number(isListed(b)) - Number(isListed(a)),
     );
-  const [best] = known;
-  if (best !== undefined) {
-    const { base, peerId, clusterId } = best.member;
-    return {
-      kind: 'member',
-      base,
-      peerId,
-      client: await clientOf(context, base, clusterId, credentials),
-    };
+  let untrusted: Coordinator | undefined;
+  for (const { base, peerId, clusterId } of known.map(({ member }) => member)) {
+    const client = await clientOf(context, base, clusterId, credentials);
+    if (await isTrusted(client)) return { kind: 'member', base, peerId, client };
+    untrusted ??= { kind: 'member', base, peerId, client };
   }
+  // Its first request says how to trust it.
+  if (untrusted !== undefined) return untrusted;
   const elsewhere = current === undefined ? undefined : await throughConfig(context, peers);
   if (elsewhere !== undefined) return elsewhere;
   const bare = order.find(({ name }) => asked.get(name)?.contact.kind === 'bare');
