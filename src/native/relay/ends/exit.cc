@@ -26,6 +26,16 @@ std::string Ends(const Address& from, uint16_t from_port, const Open& open, bool
   return Dials::Key(from, from_port, open.destination, open.destination_port, transparent);
 }
 
+// The error that a dial would get from the routing tables, or 0. Connecting a datagram socket sends nothing.
+int RoutingError(const Open& open, uint32_t mark) {
+  sockaddr_storage to;
+  const socklen_t length = ToSockaddr(open.destination, open.destination_port, &to);
+  const Descriptor probe(socket(to.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  SetInt(probe.fd(), SOL_SOCKET, SO_MARK, static_cast<int>(mark));
+  if (connect(probe.fd(), reinterpret_cast<sockaddr*>(&to), length) == 0) return 0;
+  return errno == ENETUNREACH || errno == EHOSTUNREACH ? errno : 0;
+}
+
 // Whether a whole frame of DATA has come behind the one just taken.
 bool DataFollows(const Link* link) {
   Header header;
@@ -92,11 +102,12 @@ std::optional<bool> Exit::PassesTrial(Link* link, const Open& open) {
   if (outcome != Trials::Outcome::kMissing) return outcome == Trials::Outcome::kPassed;
   const int64_t waited = now - trial.begun_at;
   if (waited >= (open.may_spill ? kLateTrialUs : kLostTrialUs)) return false;
-  thread_.After(&link->timer, std::min({std::max(waited, kFirstCheckUs), kRepeatTrialUs / 4, trial.repeat_at - now}), [this, link] {
-    // Its route may be gone by now.
-    RefuseEarlyAfter(link, kOwnVerdictUs);
-    ServeEarly(link);
-  });
+  thread_.After(&link->timer, std::min({std::max(waited, kFirstCheckUs), kRepeatTrialUs / 4, trial.repeat_at - now}),
+                [this, link] {
+                  // Its route may be gone by now.
+                  RefuseEarlyAfter(link, kOwnVerdictUs);
+                  ServeEarly(link);
+                });
   return std::nullopt;
 }
 
@@ -193,6 +204,14 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   const bool filtered = state->config->filtered && own_host_.Forwards(open.destination, thread_.now());
   const bool inspected = filtered && state->config->inspected;
   const std::optional<bool> passes = inspected && open.may_spill ? false : filtered ? PassesTrial(link, open) : true;
+  // A trial that has no route is a failed connection, and not a verdict of the firewall.
+  const bool is_lost = passes != true && link->trial.serial != 0 && thread_.now() - link->trial.begun_at >= kLateTrialUs;
+  if (const int error = is_lost && next == nullptr ? RoutingError(open, thread_.limits().own_mark | kDialBit) : 0) {
+    state->counters->failed += 1;
+    flows_.NoteFailed(*state, open, error, 0);
+    Refuse(link, error);
+    return true;
+  }
   if (!passes) return false;
   if (!*passes) {
     Refuse(link, kTunnelError);
