@@ -80,6 +80,7 @@ t.test(
       (await setUpFirst(exit, 'exit', 'full')).token,
       undefined,
       '--no-wait-for-client',
+      '--no-reverse',
     );
     await placeAndTest(first, 'gateway');
     await first.leaves();
