@@ -58,7 +58,9 @@ export async function execIn(
   options: ExecOptions = {},
 ): Promise<ExecResult> {
   const [program, args] = entering(namespace, argv);
-  const child = spawn(program, args, { env: options.env, cwd: options.cwd, stdio: 'pipe' });
+  // Without a PATH, the first line of a script may find an older Node than the one that runs the lab.
+  const env = options.env && { PATH: process.env['PATH'], ...options.env };
+  const child = spawn(program, args, { env, cwd: options.cwd, stdio: 'pipe' });
   let stdout = '';
   let stderr = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {

@@ -1,18 +1,20 @@
 /** What `arctic doctor` and `arctic setup` learn of this host's kernel without an agent. Leaves nothing behind. */
 
 import { systemClock } from '../../events/clock.ts';
+import type { LogReader } from '../../events/log/contract.ts';
 import type { InterfaceFacts } from '../../projections/desired/interface-roles.ts';
 import type { KernelFacts, Site } from '../health/facts.ts';
 import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { comesBack } from '../kernel/loop-probe.ts';
 import { compareAddresses, defaultInterface } from './address.ts';
-import type { OldDefault, OldDefaultsInput } from './contract.ts';
+import type { OldDefaultsInput } from './contract.ts';
 import { defaultLines } from './default-lines.ts';
 import { type Survey, type SurveyOptions, surveyFirewall } from './firewall/survey.ts';
 import { findOldDefaults } from './old-defaults.ts';
 import { type SiteOptions, surveySite } from './site.ts';
 import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from './snapshot.ts';
+import { findStrayFlow } from './stray-flows.ts';
 
 export interface Inspection {
   readonly kernel: KernelFacts;
@@ -61,8 +63,11 @@ export const inspectFirewall = (options: SurveyOptions): Promise<Survey> =>
 export const inspectSite = (options: SiteOptions): Promise<Site> =>
   withKernel((kernel) => surveySite(options, { kernel, comesBack }));
 
-export const inspectOldDefaults = (input: OldDefaultsInput): Promise<readonly OldDefault[]> =>
-  withKernel((kernel) => findOldDefaults(input, { kernel, clock: systemClock }));
+export const inspectOldDefaults = (input: OldDefaultsInput & { readonly log: Pick<LogReader, 'meta'> }) =>
+  withKernel(async (kernel) => ({
+    found: await findOldDefaults(input, { kernel, clock: systemClock }),
+    strayFlow: await findStrayFlow(kernel, { get: (key) => input.log.meta?.get(key), set: () => undefined }),
+  }));
 
 /** Needs CAP_NET_ADMIN. */
 export async function inspectHost(options: {

@@ -54,6 +54,10 @@ t.test('no packet leaks while agents stop, die and start', { timeout: 240_000 },
   );
 
   await call('DELETE', `/v1/services/${id}`);
+  await nothingLeaked('service deleted');
+  t.match(JSON.parse(await call('GET', '/v1/which?address=10.91.3.2')).verdict, { traffic: 'refused' });
+  const { remembered_networks } = JSON.parse(await call('GET', '/v1/sites'));
+  await call('POST', '/v1/sites/release', { networks: remembered_networks.map(({ cidr }) => cidr) });
   await gives('10.91.1.2', 'tcp');
   t.notMatch((await lab.exec('entry', ['nft', 'list', 'tables'])).stdout, /arctic_guard/);
   const { seen } = await read();

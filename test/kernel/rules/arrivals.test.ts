@@ -85,6 +85,7 @@ const withDirect = (configure, from, to, route) => (t) => {
       name: `bulk-${host.views.services.list().length}`,
       source_peer_id: idOf(from),
       target_peer_id: idOf(to),
+      on_failure: 'direct',
     },
     routes: [{ priority: 9, ...route }],
   });

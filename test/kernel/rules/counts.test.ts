@@ -34,8 +34,8 @@ const RULES = [
   })),
 ];
 
-/** `growth` is the share by which a number may exceed its budget. */
-async function count(t, configure, growth = 0) {
+/** `extra`: the forward rules add a base chain to the budget. It costs an unrouted packet one rule, and others up to two. */
+async function count(t, configure, extra = 1) {
   const [lan, wan, far] = await makeSpaces(t, 'lan', 'wan', 'far');
   const { gateway, kernel } = await makeGateway(t, configure, async (gateway) => {
     const join = (name, own, netns, addresses) =>
@@ -65,12 +65,14 @@ async function count(t, configure, growth = 0) {
     for (const [at, direction] of ['request', 'reply'].slice(0, maxRules.length).entries()) {
       const { chains, rules, path } = counts[`${flow}, ${direction}`];
       const isWithin =
-        chains > 0 && chains <= maxChains * (1 + growth) && rules <= maxRules[at] * (1 + growth);
+        chains > 0 &&
+        chains <= maxChains + extra &&
+        rules <= maxRules[at] + extra * (flow.includes('unrouted') ? 1 : 2);
       t.ok(isWithin, `${flow}, ${direction}: ${chains} base chains, ${rules} rules`, { path });
     }
 }
 
 await t.test('connected offices', (t) => count(t, GATEWAYS.offices));
 await t.test('with 1,000 access rules', (t) => count(t, withRules(GATEWAYS.offices, RULES)));
-await t.test('with forward rules', (t) => count(t, GATEWAYS['offices-forward-rules'], 0.1));
+await t.test('with skipped forward rules', (t) => count(t, GATEWAYS['offices-skip'], 0));
 await t.test('with a blocked network', (t) => count(t, GATEWAYS['offices-former']));

@@ -84,9 +84,9 @@ function withFormerSite(t) {
   return host;
 }
 
-function withForwardRules(t) {
+function withoutForwardRules(t) {
   const host = offices([HERE], { paris: [PARIS] })(t);
-  host.given({ type: 'peer.forward_rules_set', entity: host.hq, data: { forward_rules: 'apply' } });
+  host.given({ type: 'peer.forward_rules_set', entity: host.hq, data: { forward_rules: 'skip' } });
   return host;
 }
 
@@ -97,7 +97,7 @@ export const GATEWAYS = {
   'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
   'offices-former': withFormerSite,
-  'offices-forward-rules': withForwardRules,
+  'offices-skip': withoutForwardRules,
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
   'entry-access': withRules(oneWay('entry', 'direct'), [
     { action: 'deny', from: ['10.0.0.128/25'], to: ['all'] },

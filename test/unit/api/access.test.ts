@@ -44,7 +44,7 @@ t.test('every route asks for its scope and no other', async (t) => {
           ? scope !== 'cluster.sync'
           : covers([scope], access.scope) || scope === access.orScope;
       if (allowed && lasting) continue;
-      const { status } = await send(method, path, { token: tokens.get(scope) });
+      const { status } = await send(method, path, { ...from, token: tokens.get(scope) });
       if (allowed) t.ok(status !== 401 && status !== 403, `${row} with ${scope}: ${status}`);
       else t.equal(status, 403, `${row} with ${scope}`);
     }

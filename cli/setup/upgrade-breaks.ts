@@ -1,0 +1,63 @@
+/** The changes of 2.0 that have no setting to keep, and that would cut something on this host. Pure, apart from reading the log. */
+import type { LogReader } from '../../events/log/contract.ts';
+import { isNarrowed } from '../../events/net/route-choice.ts';
+import { MIN_PEER_VERSION } from '../../events/release.ts';
+import { timeOf } from '../../events/time/hlc.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import { linkServices } from '../../projections/sites/links.ts';
+import type { Views } from '../../projections/views.ts';
+import { outdatedMembers, versionsText } from '../../src/commands/release-gate.ts';
+
+/** A monthly job still counts as a client. */
+const RECENT_MS = 32 * 86_400_000;
+
+export interface UpgradeFacts {
+  readonly log: Pick<LogReader, 'origin' | 'read'>;
+  readonly views: Views;
+  readonly now: number;
+  readonly hasCertificate: boolean;
+  /** A flow that this host forwards only because Arctic has turned forwarding on. */
+  readonly strayFlow: string | undefined;
+}
+
+function olderMembers({ log, views }: UpgradeFacts): string | undefined {
+  const older = outdatedMembers(views, MIN_PEER_VERSION).filter(({ id }) => id !== log.origin);
+  if (older.length === 0) return undefined;
+  return `This host would refuse its peers before v${MIN_PEER_VERSION}: ${versionsText(older)}. Upgrade them to that version first, or upgrade all hosts at once.`;
+}
+
+function plainClients({ log, now, hasCertificate }: UpgradeFacts): string | undefined {
+  const uses = hasCertificate
+    ? []
+    : log.read({ types: ['credential.used'] }).filter(({ hlc }) => now - timeOf(hlc) < RECENT_MS);
+  const remote = new Set(
+    uses.flatMap(({ actor: { address } }) => (address && !/^(::1$|127\.)/.test(address) ? address : [])),
+  );
+  if (remote.size === 0) return undefined;
+  return `API clients at ${[...remote].slice(0, 10).join(', ')} use plain HTTP, which this host would refuse. Upgrade each CLI, give other clients an https:// URL, and name a TLS proxy in API_TRUSTED_PROXIES.`;
+}
+
+function narrowedSites({ log, views }: UpgradeFacts): readonly string[] {
+  return linkServices(views)
+    .filter(({ service }) => service.source_peer_id === log.origin && service.on_failure === 'reject')
+    .filter(({ routes }) =>
+      routes.every((one) => isNarrowed(one) || (one.source_cidr ?? one.source_site_id) != null),
+    )
+    .map(
+      ({ service: { name } }) =>
+        `Service ${name} carries only a part of its site's traffic, and this host would keep the rest off the default route. If that route leads to the other site, add a specific route for it.`,
+    );
+}
+
+function strayForwarding({ log, views, strayFlow }: UpgradeFacts): string | undefined {
+  const own = views.services
+    .list()
+    .filter((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin));
+  if (strayFlow === undefined || own.length === 0) return undefined;
+  return `This host forwards ${strayFlow} only because Arctic has turned forwarding on, and would refuse that. To stay a router:\n  echo net.ipv4.ip_forward=1 >/etc/sysctl.d/forward.conf`;
+}
+
+export const upgradeBreaks = (facts: UpgradeFacts): readonly string[] =>
+  [olderMembers(facts), plainClients(facts), ...narrowedSites(facts), strayForwarding(facts)].filter(
+    (one) => one !== undefined,
+  );

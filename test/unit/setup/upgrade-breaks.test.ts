@@ -1,0 +1,42 @@
+import t from 'tap';
+import { upgradeBreaks } from '../../../cli/setup/upgrade-breaks.ts';
+import { createOffices } from '../commands/offices.ts';
+
+t.test('the check before an upgrade names what 2.0 would cut', async (t) => {
+  const { hq, views, log, clock, branch, given, service } = createOffices(t);
+  const paris = branch('paris', '10.1.0.0/24');
+  const runs = (entity, version) => given({ type: 'peer.updated', entity, data: { version } });
+  const breaks = (facts = {}) =>
+    upgradeBreaks({
+      log,
+      views,
+      now: clock.now(),
+      hasCertificate: false,
+      strayFlow: undefined,
+      ...facts,
+    }).join('\n');
+  runs(hq, 'v1.10.0');
+  runs(paris, 'v1.10.0');
+  t.match(breaks(), /^This host would refuse its peers before v1\.11\.0: paris runs v1\.10\.0\. /);
+  runs(paris, 'v1.11.0');
+  t.equal(breaks(), '');
+
+  const entity = 'cli_01JD0000000000000000000001';
+  for (const address of ['127.0.0.1', '192.0.2.7'])
+    log.append([{ type: 'credential.used', entity, data: { client_id: entity } }], {
+      actor: { kind: 'client', id: entity, address },
+      correlationId: 'use',
+    });
+  t.match(breaks(), /^API clients at 192\.0\.2\.7 use plain HTTP/);
+  t.equal(breaks({ hasCertificate: true }), '');
+  t.equal(breaks({ now: clock.now() + 40 * 86_400_000 }), '');
+
+  const { id } = service('first-paris');
+  const [{ key }] = views.routes.ofService(id);
+  given({
+    type: 'route.choice_set',
+    entity: key,
+    data: { service_id: id, protocol: 'tcp', ports: '443', except_cidrs: [] },
+  });
+  t.match(breaks({ hasCertificate: true }), /^Service first-paris carries only a part/);
+});
