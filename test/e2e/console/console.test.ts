@@ -168,7 +168,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
       /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the bandwidth limit[1-9][\d.]* ms\/s.*RTT[\d.]+ ms/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
-    Health: /TLS.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
+    Health: /service-without-route.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
   };
   for (const [name, pattern] of Object.entries(pages)) {
     await open(name);
