@@ -310,7 +310,7 @@ export const CATALOGUE = {
     'config',
     1,
     SiteNetworks,
-    'Private networks left a site, and the gateways keep their traffic off the default route.',
+    'Networks left a site or were disconnected, and the gateways keep their traffic off the default route.',
   ),
   'site.networks_released': row(
     'config',
@@ -431,6 +431,7 @@ export const CATALOGUE = {
     1,
     TokenRevoked,
     'An access token of this client was revoked before its expiry.',
+    'record',
   ),
   'history.rewound': row(
     'config',

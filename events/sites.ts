@@ -9,6 +9,9 @@ export type BranchReach = 'all' | 'hub';
 /** Stands in place of a service's name where a host blocks a network that it has protected. */
 export const BLOCKED_NAME = 'the network is blocked until it is released';
 
+/** The ID of that service if no event lists the block, and only its host remembers it. */
+export const PROTECTED_ID = 'protected';
+
 export const RELEASE_TYPES: readonly string[] = ['site.networks_released', 'network.released'];
 
 export const MAX_GATEWAYS = 2;

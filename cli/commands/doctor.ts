@@ -142,7 +142,7 @@ export async function examine(
   const side = elsewhere ? undefined : await hostSide(context, options.full, gaps);
   const peerPorts = side?.ports ?? DEFAULT_PORTS;
   const { client, url } = await connect(context, !elsewhere);
-  const agent = await askReadiness(client, url);
+  const agent = await askReadiness(client, url, elsewhere);
   const answers = agent.silence === undefined;
   const read = side && visibleSettings(context);
   // Without its settings, the agent's address is a guess. systemd may still know that the agent is down.

@@ -222,7 +222,8 @@ export const release: Run = async (context, input) => {
   if (await mayChange(context, input, client, change))
     await context.output.either(
       await client.post(change.path, change),
-      () => `Released ${printable(networks.join(', '))}.\n`,
+      () =>
+        `Released ${printable(networks.join(', '))}. That traffic now follows the default route, NOT encrypted.\n`,
     );
   return EXIT.success;
 };
@@ -273,6 +274,7 @@ export async function noteVacantSites(context: Context, client: Client): Promise
     context.terminal.note(
       `Note: site ${printable(name)} has no gateway. It keeps its routes, so that its traffic stays blocked.\n` +
         `  To remove the site: arctic sites delete ${printable(shellWord(name))}\n` +
-        `  To add a gateway:   arctic peers invite --site ${printable(shellWord(name))}`,
+        `  To add a gateway:   arctic peers invite --site ${printable(shellWord(name))}\n` +
+        '  To undo the removal: arctic peers add HOST:PORT',
     );
 }

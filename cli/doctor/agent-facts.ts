@@ -19,7 +19,7 @@ import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { connectedSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
-import { toFailure } from '../failure.ts';
+import { connectionFailure, Refusal, toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
 import { askHubsNow, NO_HUBS, throughHubsOf } from '../members/hubs.ts';
 import { readStatus } from '../text/service-status.ts';
@@ -40,7 +40,7 @@ export interface Asked {
 }
 
 /** Whether the agent answers at all: /livez, then /readyz. */
-export async function askReadiness(client: Client, url: string): Promise<AgentFacts> {
+export async function askReadiness(client: Client, url: string, isElsewhere = false): Promise<AgentFacts> {
   try {
     await client.get('/livez', { open: true });
     const { body } = await client.call('GET', '/readyz', { open: true, accept: [503] });
@@ -56,6 +56,10 @@ export async function askReadiness(client: Client, url: string): Promise<AgentFa
   } catch (error) {
     const { message, cause } = toFailure(error);
     const isSilent = cause instanceof Unreachable && cause.trustRemedy === undefined;
+    if (isElsewhere && cause instanceof Unreachable && !isSilent)
+      throw connectionFailure(
+        `${message} To check a limited member, use 'arctic doctor --peer NAME' instead.`,
+      );
     return { url, silence: isSilent ? cause.reason : message.replace(/\.$/, '') };
   }
 }
@@ -70,8 +74,12 @@ export async function askAgent(
   const gaps: string[] = [];
   const gap = (what: string) => (error: unknown) => void gaps.push(`${what}: ${toFailure(error).message}`);
   const ask = <Path extends string>(what: string, path: Path) => client.get(path).catch(gap(what));
-  const status = await ask('peers, clock and lock', '/v1/cluster/status');
-  if (status === undefined) return { facts: { agent }, gaps, reported: [] };
+  let refusal: string | undefined;
+  const status = await client.get('/v1/cluster/status').catch((error: unknown) => {
+    if (error instanceof Refusal && error.status === 401) refusal = error.message;
+    return gap('peers, clock and lock')(error);
+  });
+  if (status === undefined) return { facts: { agent: { ...agent, refusal } }, gaps, reported: [] };
   const [list, license, services, reconcilers, drift] = await Promise.all([
     connectedSites(client).catch(gap('sites')),
     ask('license', '/v1/license'),

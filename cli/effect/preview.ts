@@ -10,7 +10,7 @@ import { connectionFailure, Failure, Refusal } from '../failure.ts';
 import { isRow } from '../fields.ts';
 import type { Input } from '../parse/input.ts';
 import { type Entries, entriesOf } from './entries.ts';
-import { effectText, exposureNote, exposureText } from './text.ts';
+import { effectText, exposureNote, exposureText, protectionNote } from './text.ts';
 
 export interface Change extends Pick<CallOptions, 'query' | 'body' | 'headers'> {
   readonly method: 'POST' | 'PUT' | 'DELETE';
@@ -62,7 +62,7 @@ async function show(context: Context, client: Client, change: Change): Promise<v
 }
 
 /**
- * With `--dry-run` it prints the effect and answers false. Otherwise a person is asked if traffic loses its encryption, and a
+ * With `--dry-run` it prints the effect and answers false. Otherwise a person is asked if traffic loses its encryption or its route, and a
  * script gets a note. A failed dry run stops no change, which reports its own refusal. @throws Failure when the answer is no
  */
 export async function mayChange(
@@ -83,12 +83,12 @@ export async function mayChange(
       terminal.note(`Note: the effect on traffic is unknown: ${error.cause.reason}.`);
   });
   const exposure = found ? exposureText(found.effect) : undefined;
-  const isShown = exposure !== undefined || (asks && change.question !== undefined);
+  const block = found ? protectionNote(found.effect) : undefined;
+  const isShown = exposure !== undefined || block !== undefined || (asks && change.question !== undefined);
   if (found && isShown) {
     const effect = await entries.withUsage(found.effect);
-    terminal.note(
-      asks ? effectText(effect, output.style, clock.now()) : (exposureNote(effect, clock.now()) ?? ''),
-    );
+    const notes = [exposureNote(effect, clock.now()) ?? [], block ?? []].flat();
+    terminal.note(asks ? effectText(effect, output.style, clock.now()) : notes.join('\n'));
   }
   if (asks && isShown)
     await context.confirm([exposure ?? [], change.question ?? 'Make this change?'].flat().join(' '));

@@ -8,9 +8,8 @@ import {
   type FateChange,
   type RouteUsage,
 } from '../../events/effect.ts';
-import { BLOCKED_NAME } from '../../events/sites.ts';
+import { PROTECTED_ID } from '../../events/sites.ts';
 import { EFFECT_WORDS, fateText, restLines, subjectText } from '../../events/text/effect-text.ts';
-import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import { sizeText } from '../text/figures.ts';
@@ -99,20 +98,13 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
 }
 
 /** The effect does not know whether the entry reaches such a network by a default route or by a specific one. */
-function protectionNote({ changes }: Effect): string | undefined {
-  const lost = changes.find(
-    ({ before, after, dest_cidr, protocols }) =>
-      before.hops[0]?.on_failure === 'reject' &&
-      before.hops[0].service.name !== BLOCKED_NAME &&
-      after.hops.length === 0 &&
-      protocols === null &&
-      isPrivate(dest_cidr),
-  );
+export function protectionNote({ changes }: Effect): string | undefined {
+  const lost = changes.find(({ after }) => after.hops.at(-1)?.service.id === PROTECTED_ID);
   return (
     lost &&
     printable(
-      `Note: ${lost.entry.name} keeps a protected network off its default route, so only a specific route carries that traffic. ` +
-        `To end that, run: arctic sites release ${lost.dest_cidr}`,
+      `Note: ${lost.dest_cidr} stays blocked from the default route. A specific route of the host would carry its traffic, NOT encrypted. ` +
+        "'arctic sites list' shows how to release it.",
     )
   );
 }
@@ -132,6 +124,5 @@ export function exposureNote(effect: Effect, now: number): string | undefined {
     return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell for certain.`;
   const more = effect.counts.unencrypted + effect.counts.unguarded - 1;
   const parts = [subjectText(first), ...usageText(first, now), ...(more > 0 ? [`and ${more} more`] : [])];
-  const note = printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);
-  return [note, protectionNote(effect) ?? []].flat().join('\n');
+  return printable(`Note: ${text.replace('Traffic', 'traffic').slice(0, -1)}: ${parts.join('; ')}.`);
 }

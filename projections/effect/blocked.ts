@@ -1,11 +1,15 @@
 /** Shows the networks that a gateway blocks as the routes of a service without an exit. Pure. */
-import type { Cidr, Hlc, RouteKey } from '../../events/brand.ts';
+
+import type { Hlc, RouteKey } from '../../events/brand.ts';
 import type { Named } from '../../events/effect.ts';
 import { supports } from '../../events/features.ts';
 import { widerNetworks } from '../../events/net/cidr.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
-import { BLOCKED_NAME } from '../../events/sites.ts';
+import { isNarrowed, overlaps } from '../../events/net/route-choice.ts';
+import { BLOCKED_NAME, PROTECTED_ID } from '../../events/sites.ts';
+import type { ProtectedNetwork } from '../desired/contract.ts';
 import { UNDECLARED } from '../desired/declared-networks.ts';
+import { MAX_ROUTES, sortedBy } from '../desired/guarded-routes.ts';
+import { isPrivate } from '../desired/site-networks.ts';
 import { blockedFor } from '../sites/blocked.ts';
 import type { PeerView, SitesView, Views } from '../views.ts';
 import { type RoutedService, type Routing, routingOf } from './routing.ts';
@@ -21,8 +25,13 @@ const wholeDestinations = (services: Routing) =>
     ),
   );
 
-const blockingService = (entry: Named, own: Routing, networks: readonly Cidr[]): RoutedService => ({
-  service: { id: 'blocked', name: BLOCKED_NAME },
+const blockingService = (
+  id: string,
+  entry: Named,
+  own: Routing,
+  networks: readonly ProtectedNetwork[],
+): RoutedService => ({
+  service: { id, name: BLOCKED_NAME },
   entry,
   exits: [],
   namedExits: [],
@@ -30,34 +39,64 @@ const blockingService = (entry: Named, own: Routing, networks: readonly Cidr[]):
   on_failure: 'reject',
   isChained: true,
   isAtHub: own[0]?.isAtHub ?? false,
-  routes: networks.map((cidr) => ({
-    key: `blocked ${entry.id} ${cidr}` as RouteKey,
+  routes: networks.map(({ cidr, source }) => ({
+    key: `${id} ${entry.id} ${cidr} ${source}` as RouteKey,
     id: null,
     priority: 0,
-    source_cidr: null,
+    source_cidr: source ?? null,
     dest_cidr: cidr,
     include_local: false,
     created_hlc: '~~' as Hlc,
   })),
 });
 
-/** For a planned change. A gateway goes on blocking the sites' networks that lose their route, although no event lists them. */
+/** Adds the block of these networks at an entry, as far as no route takes them and they are not its own. */
+function withProtected(entry: Named, own: Routing, networks: readonly ProtectedNetwork[]): Routing {
+  const routed = new Set([...wholeDestinations(own), ...(own[0]?.declared.own ?? [])]);
+  const isTaken = ({ cidr, source }: ProtectedNetwork): boolean =>
+    [cidr, ...widerNetworks(cidr)].some((one) => routed.has(one)) ||
+    // A block with a source would outrank these routes.
+    (source !== undefined &&
+      own.some(({ routes }) => routes.some((one) => overlaps(one.dest_cidr ?? cidr, cidr))));
+  const lost = sortedBy(
+    networks.filter((one) => !isTaken(one)),
+    ({ cidr, source }) => `${cidr} ${source}`,
+  );
+  return lost.length > 0 ? [blockingService(PROTECTED_ID, entry, own, lost)] : [];
+}
+
+/** Adds the networks that only this host remembers. */
+export const withRemembered = (
+  routing: Routing,
+  host: Named,
+  networks: readonly ProtectedNetwork[],
+): Routing => [
+  ...routing,
+  ...withProtected(
+    host,
+    routing.filter(({ entry }) => entry.id === host.id),
+    networks,
+  ),
+];
+
+/** For a planned change. An entry goes on blocking the networks that lose their route with `reject`, although no event lists them. */
 export function stillProtected(before: Routing, after: Routing): Routing {
   const byEntry = Map.groupBy(after, ({ entry }) => entry.id);
   const kept = new Map(after.map(({ service, routes }) => [service.id, routes]));
   const changed = before.filter(
-    ({ service, routes, on_failure }) => on_failure === 'reject' && kept.get(service.id) !== routes,
+    ({ service, routes, on_failure }) =>
+      on_failure === 'reject' && service.name !== BLOCKED_NAME && kept.get(service.id) !== routes,
   );
-  const blocking = [...Map.groupBy(changed, ({ entry }) => entry.id)].flatMap(([id, services]): Routing => {
-    const own = byEntry.get(id) ?? [];
-    const routed = new Set([...wholeDestinations(own), ...(own[0]?.declared.own ?? [])]);
-    const lost = services
-      .flatMap(({ routes }) => routes.flatMap((one) => (one.dest_site_id && one.dest_cidr) || []))
-      .filter((cidr) => !routed.has(cidr) && !widerNetworks(cidr).some((one) => routed.has(one)));
-    return lost.length > 0 && services[0]
-      ? [blockingService(services[0].entry, own, [...new Set(lost)])]
-      : [];
-  });
+  const protectedBy = ({ routes }: RoutedService): readonly ProtectedNetwork[] =>
+    routes.flatMap((route) => {
+      const { dest_cidr: cidr, source_cidr: source, dest_site_id } = route;
+      if (cidr !== null && dest_site_id) return { cidr };
+      const isWhole = cidr !== null && routes.length <= MAX_ROUTES && !isNarrowed(route);
+      return isWhole && isPrivate(cidr) ? { cidr, ...(source && { source }) } : [];
+    });
+  const blocking = [...Map.groupBy(changed, ({ entry }) => entry.id)].flatMap(([id, services]) =>
+    services[0] ? withProtected(services[0].entry, byEntry.get(id) ?? [], services.flatMap(protectedBy)) : [],
+  );
   return [...after, ...blocking];
 }
 
@@ -78,7 +117,14 @@ export function withBlocked(
       .map(({ cidr }) => cidr)
       .filter((cidr) => !around.get(cidr)?.some((one) => routed.has(one)));
     if (routes.length === 0) return [];
-    return [blockingService({ id, name }, own, routes)];
+    return [
+      blockingService(
+        'blocked',
+        { id, name },
+        own,
+        routes.map((cidr) => ({ cidr })),
+      ),
+    ];
   });
   return [...routing, ...blocking];
 }

@@ -1,13 +1,12 @@
 /**
  * Clients go on sending to a network that has left its site, and the default route would take those packets unencrypted. So the other
- * sites' gateways block a private one until an operator releases it, or a site has it again. Pure.
+ * sites' gateways block it until an operator releases it, or a site has it again. Pure.
  */
 import type { Cidr, PeerId } from '../../events/brand.ts';
 import { supports } from '../../events/features.ts';
 import { prefixLength } from '../../events/net/cidr.ts';
 import { networkIndex } from '../../events/net/network-index.ts';
 import { isWithin } from '../../events/net/route-choice.ts';
-import { isPrivate } from '../desired/site-networks.ts';
 import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
 import { hasDeparted, servedNetworks } from './view.ts';
 
@@ -23,21 +22,21 @@ export function blockedAfter(
 ): readonly BlockedNetwork[] {
   function hasLeft({ id, gateways }: SiteView, cidr: Cidr): boolean {
     const site = after.get(id);
-    if (site === undefined || !site.networks.some((one) => isWithin(cidr, one))) return true;
+    if (after.layout === undefined || site === undefined || !site.networks.some((one) => isWithin(cidr, one)))
+      return true;
     return site.gateways.length === 0 && (gateways.length > 0 || stripped.has(id));
   }
   const left = (before.layout ? before.all : []).flatMap((site) =>
-    site.networks.flatMap((cidr) =>
-      isPrivate(cidr) && hasLeft(site, cidr) ? { cidr, site_id: site.id } : [],
-    ),
+    site.networks.flatMap((cidr) => (hasLeft(site, cidr) ? { cidr, site_id: site.id } : [])),
   );
   // A summary that the hub had before does not make a former branch a part of it.
   const held = new Set(servedNetworks(before.all).map(keyOf));
   const granted = networkIndex(
-    servedNetworks(after.all).flatMap((one) => (held.has(keyOf(one)) ? [] : one.cidr)),
+    servedNetworks(after.layout ? after.all : []).flatMap((one) => (held.has(keyOf(one)) ? [] : one.cidr)),
   );
+  const connected = new Set(after.layout ? servedNetworks(after.all).map(keyOf) : []);
   const all = new Map([...before.blocked, ...left].map((one) => [one.cidr, one]));
-  return [...all.values()].filter(({ cidr }) => !granted.covers(cidr));
+  return [...all.values()].filter((one) => !granted.covers(one.cidr) && !connected.has(keyOf(one)));
 }
 
 /** A site's own traffic to its former network was never carried, so its gateways do not block it. */
@@ -49,7 +48,7 @@ export const blockedFor = (sites: SitesView, peer: Gateway | undefined): readonl
 function blockedAt(sites: SitesView, peer: Gateway | undefined) {
   const networks = blockedFor(sites, peer);
   const index = networkIndex(networks.map(({ cidr }) => cidr));
-  const served = servedNetworks(networks.length > 0 ? sites.all : []).map(({ cidr }) => cidr);
+  const served = servedNetworks(networks.length > 0 && sites.layout ? sites.all : []).map(({ cidr }) => cidr);
   /** `except`: the parts that are still networks of sites. */
   return { networks, except: served.filter(index.covers) };
 }

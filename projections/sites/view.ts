@@ -38,7 +38,7 @@ export function sitesView(
   });
   const byId = new Map(all.map((site) => [site.id as string | undefined, site]));
   // A member of 1.10 gives a network to a site without releasing it.
-  const served = new Set(servedNetworks(blocked.length > 0 ? all : []).map(({ cidr }) => cidr));
+  const served = new Set(servedNetworks(blocked.length > 0 && layout ? all : []).map(({ cidr }) => cidr));
   return {
     all,
     blocked: blocked.filter(({ cidr }) => !served.has(cidr)).sort((a, b) => (a.cidr < b.cidr ? -1 : 1)),

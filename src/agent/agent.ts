@@ -97,7 +97,7 @@ async function assemble(
   const engines = await startEngines(core, peering, handover);
   const measurements = measuring.start(engines, () => enforcement.classes());
   const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.freshTo(exit));
-  const decisions = wireDecisions(core, peering, enforcement.networks);
+  const decisions = wireDecisions(core, peering, enforcement);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
   const silences = wireSilences(core, engines, enforcement.record);

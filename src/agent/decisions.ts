@@ -1,13 +1,13 @@
 /** Wires the executor of commands, and the parts that issue commands by themselves. */
 
 import type { PeerId } from '../../events/brand.ts';
-import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { createAnnouncement, isHeard } from '../commands/announcement.ts';
 import { createExecutor } from '../commands/execute.ts';
 import { createHeldExecutor } from '../commands/held-executor.ts';
 import { createLicenseWatch } from '../commands/license-watch.ts';
 import { createUplinkAnnouncement } from '../commands/uplink-announcement.ts';
 import type { Core } from './core.ts';
+import type { Enforcement } from './enforcement.ts';
 import type { Peering } from './peering.ts';
 
 export type Decisions = ReturnType<typeof wireDecisions>;
@@ -15,12 +15,21 @@ export type Decisions = ReturnType<typeof wireDecisions>;
 export function wireDecisions(
   core: Core,
   { gossip, location, uplinks, advertise }: Peering,
-  networks: () => readonly LocalNetwork[],
+  { networks, formerNetworks }: Pick<Enforcement, 'networks' | 'formerNetworks'>,
 ) {
   const { settings, logger, undo, writerClock: clock, random, ids, version } = core;
   const { identity, log, projections, views, licenseTrust, isClone } = core;
   const executor = createHeldExecutor(
-    createExecutor({ log, views, clock, ids, random, localPeer: identity.peerId, networks }),
+    createExecutor({
+      log,
+      views,
+      clock,
+      ids,
+      random,
+      localPeer: identity.peerId,
+      networks,
+      remembered: formerNetworks,
+    }),
     gossip.requireAppendable,
     isClone.current,
   );

@@ -213,6 +213,7 @@ export function wireEnforcement(
         unrouted: guarded_exit ? inner.unrouted() : [],
       };
     },
+    formerNetworks: () => protection.state.current().former,
     blockingNetwork: (destination: Cidr, source: Cidr | undefined) =>
       blockingNetwork(protection.state.current(), destination, source)?.cidr,
     tunneledConnections: createTunneledCounts(kernel.nft, () => desired.part('iptun')),

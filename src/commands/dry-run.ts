@@ -1,6 +1,10 @@
+import type { Named } from '../../events/effect.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { isWithin } from '../../events/net/route-choice.ts';
+import { RELEASE_TYPES } from '../../events/sites.ts';
 import { forEachOf, type Work } from '../../events/slices.ts';
-import { routingWithBlocked, stillProtected } from '../../projections/effect/blocked.ts';
+import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
+import { routingWithBlocked, stillProtected, withRemembered } from '../../projections/effect/blocked.ts';
 import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
@@ -27,7 +31,12 @@ export class DryRun extends Error {
   }
 }
 
-export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<DryRun> {
+/** @param remembered the blocked networks that only this host knows */
+export function* dryRunOf(
+  views: Views,
+  events: readonly AnyNewEvent[],
+  remembered?: { readonly host: Named; readonly networks: readonly ProtectedNetwork[] },
+): Work<DryRun> {
   const routed: AnyNewEvent[] = [];
   yield* forEachOf(events, (event) => {
     if (isStaged(event)) routed.push(event);
@@ -37,6 +46,16 @@ export function* dryRunOf(views: Views, events: readonly AnyNewEvent[]): Work<Dr
   const [was, is] = routed.every(({ type }) => OF_NETWORKS.includes(type))
     ? sitesNearChange(views, staged.views)
     : [];
-  const before = routingWithBlocked(views, was);
-  return new DryRun(events.length, before, stillProtected(before, routingWithBlocked(staged.views, is)));
+  const [before, after] = [routingWithBlocked(views, was), routingWithBlocked(staged.views, is)];
+  if (remembered === undefined) return new DryRun(events.length, before, stillProtected(before, after));
+  const { host, networks } = remembered;
+  const released = events.flatMap(({ type, data }) =>
+    RELEASE_TYPES.includes(type) ? (data as { networks: string[] }).networks : [],
+  );
+  const staying = networks.filter(({ cidr }) => !released.some((one) => isWithin(cidr, one)));
+  return new DryRun(
+    events.length,
+    withRemembered(before, host, networks),
+    withRemembered(stillProtected(before, after), host, staying),
+  );
 }

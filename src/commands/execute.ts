@@ -7,6 +7,7 @@ import { isExplanation } from '../../events/explanation.ts';
 import type { Ids } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { atOnce, calling, type Work } from '../../events/slices.ts';
+import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -81,6 +82,8 @@ export function createExecutor(deps: {
   readonly random: Random;
   readonly localPeer: PeerId;
   readonly networks?: () => readonly LocalNetwork[];
+  /** The protected networks that no site and no route of this host has now. */
+  readonly remembered?: () => readonly ProtectedNetwork[];
 }): Executor {
   const { log, views, clock, ids, random, localPeer } = deps;
   function* executing<Result>(request: CommandRequest, decide: Deciding<Result>): Work<Executed<Result>> {
@@ -125,7 +128,10 @@ export function createExecutor(deps: {
       requireUpgradedMembers(views, transaction);
       if (events.some(mayGrant))
         yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
-      if (request.dryRun) throw yield* dryRunOf(views, events.concat(records));
+      if (request.dryRun) {
+        const host = { id: localPeer, name: views.peers.get(localPeer)?.name ?? localPeer };
+        throw yield* dryRunOf(views, events.concat(records), { host, networks: deps.remembered?.() ?? [] });
+      }
       site?.spend(transaction.length);
       const appended = yield* log.appending(transaction, {
         actor,

@@ -275,6 +275,8 @@ export interface AgentFacts {
   readonly url: string;
   /** Undefined when it answers; else why not. */
   readonly silence: string | undefined;
+  /** Its answer, if it does not accept the credential of the command line. */
+  readonly refusal?: string | undefined;
   readonly caughtUp?: boolean;
   readonly position?: number;
   readonly bootstrapped?: boolean;

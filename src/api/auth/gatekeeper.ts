@@ -216,7 +216,11 @@ export function createGatekeeper(context: ApiContext) {
     refuseLockedOut(context.peerSide, credential);
     // A full member binds a token to this host when it forwards a request to it.
     const isForwarded = claims.isBound && credential.site === undefined;
-    const misplaced = isForwarded ? undefined : misplacedCredential(views, localPeer, credential);
+    // Root on a limited member gains nothing from a token that can only trigger a sync.
+    const misplaced =
+      isForwarded || (isSyncOnly(claims.scopes) && credential.site === undefined)
+        ? undefined
+        : misplacedCredential(views, localPeer, credential);
     if (misplaced !== undefined) throw misplaced;
     const held = knownScopes(claims.scopes).filter((scope) => covers(credential.scopes, scope));
     const { clientId, expiresAt } = claims;

@@ -57,10 +57,12 @@ export function screenPlain(context: ApiContext, handler: RequestListener): Requ
       logger.warn({ address }, 'the recovery token arrived in plain HTTP, and is replaced');
       recovery.renew();
     }
-    if (isExposed) await revocations.revoke(claims, 'sent in plain HTTP', address);
+    const isOnlyHere = isExposed && !(await revocations.revoke(claims, 'sent in plain HTTP', address));
     refuse(response, [
       'this agent refuses the request in plain HTTP.',
       (isExposed || isRecovery) && 'Its token crossed the network unencrypted, and is now revoked.',
+      isOnlyHere &&
+        `Other members may still accept it, so run 'arctic credentials revoke ${claims.clientId}'.`,
       path === '/v1/oauth/token' && 'If it held a client secret, replace that credential.',
       isSync && "Plain HTTP needs a token from 'arctic credentials token', which can only trigger a sync.",
       `Use ${secureUrl(request, path)}`,

@@ -13,14 +13,16 @@ const EVENTS = { burst: 100, perSecond: 100 / 86_400, maxKeys: 10_000 } as const
 
 export interface Revocations {
   has(token: TokenClaims): boolean;
-  /** This agent refuses the token from this tick on. Never rejects. */
-  revoke(token: TokenClaims, reason: 'signed out' | 'sent in plain HTTP', address: string): Promise<void>;
+  /** This agent refuses the token from this tick on. Gives false if the other members may still accept it. Never rejects. */
+  revoke(token: TokenClaims, reason: 'signed out' | 'sent in plain HTTP', address: string): Promise<boolean>;
   stop(): void;
 }
 
 export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps): Revocations {
   /** By the token's ID: the time from which it fails verification anyway. */
   const revoked = new Map<string, number>();
+  /** Those of them that an event has revoked on all members. */
+  const shared = new Set<string>();
   const events = createRateLimit(EVENTS, { clock });
 
   function add(tokenId: string, expiresAt: number): void {
@@ -30,8 +32,11 @@ export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps
 
   function follow(all: readonly { readonly type: string }[]): void {
     for (const event of all as readonly AnyEvent[])
-      if (event.type === 'token.revoked' || event.type === 'token.revoked_locally')
+      if (event.type === 'token.revoked' || event.type === 'token.revoked_locally') {
         add(event.data.token_id, event.data.expires_at_ms);
+        if (event.type === 'token.revoked' && revoked.has(event.data.token_id))
+          shared.add(event.data.token_id);
+      }
   }
   for (const page of log.pages({ types: TYPES })) follow(page);
 
@@ -39,11 +44,12 @@ export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps
     stop: log.subscribe(follow),
     has: ({ tokenId }) => revoked.has(tokenId),
     async revoke({ tokenId, clientId, expiresAt }, reason, address) {
-      if (revoked.has(tokenId)) return;
-      for (const [id, until] of revoked) if (until < clock.now()) revoked.delete(id);
+      if (revoked.has(tokenId)) return shared.has(tokenId);
+      for (const [id, until] of revoked)
+        if (until < clock.now()) for (const all of [revoked, shared]) all.delete(id);
       add(tokenId, expiresAt);
       logger.info({ client_id: clientId, reason, address }, 'an access token was revoked');
-      if (events.take(clientId) > 0) return;
+      if (events.take(clientId) > 0) return false;
       const data = { token_id: tokenId, expires_at_ms: expiresAt, reason };
       const record = (type: (typeof TYPES)[number]) =>
         executor.executeInSlices(
@@ -51,13 +57,14 @@ export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps
           () => calling(() => ({ events: [{ type, entity: clientId, data } as AnyNewEvent], result: null })),
         );
       try {
-        // The executor refuses the shared event during an upgrade, on a limited member, and while this host may not write changes.
+        // The executor refuses the shared event during an upgrade, and while this host may not write changes.
         await record('token.revoked').catch((error: unknown) =>
           error instanceof ArcticError ? record('token.revoked_locally') : Promise.reject(error),
         );
       } catch (error) {
         logger.warn({ err: error, client_id: clientId }, 'the revocation of a token was not recorded');
       }
+      return shared.has(tokenId);
     },
   };
 }

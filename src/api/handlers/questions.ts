@@ -336,7 +336,8 @@ const localText = ({ cidr, network }: SparedPart): string =>
 
 function unrouted(blocked: { readonly cidr: string; readonly site?: string } | undefined): typeof UNROUTED {
   if (blocked === undefined) return UNROUTED;
-  const why = blocked.site === undefined ? 'is protected' : `has left site ${blocked.site}`;
+  const why =
+    blocked.site === undefined ? 'is protected' : `is no longer connected through site ${blocked.site}`;
   const text = `rejected, unless this host has a specific route: ${blocked.cidr} ${why}, and is blocked until 'arctic sites release'`;
   return { ...UNROUTED, traffic: 'refused', text };
 }

@@ -118,7 +118,7 @@ export const Sites = Type.Object(
         ),
         {
           description:
-            "The private networks that have left a site. The other sites' gateways keep them off the default route. Since 1.11.",
+            "The networks that have left a site, or whose site was disconnected. The other sites' gateways keep them off the default route. Since 1.11.",
         },
       ),
     ),

@@ -83,6 +83,26 @@ export const AGENT_CONDITIONS: readonly Condition[] = [
     ),
   },
   {
+    code: 'agent-refuses-credential',
+    severity: 'warning',
+    area: 'agent',
+    summary:
+      'The agent does not accept the saved credential, for example because the host was removed from its cluster.',
+    detect: of(
+      'agent',
+      ({ refusal }) =>
+        refusal !== undefined && {
+          text: `the agent's peers and traffic were not checked: ${refusal}`,
+          steps: [
+            asRoot(
+              'Check with the recovery token instead.',
+              'arctic doctor --recovery-token-file /etc/arctic/recovery.token',
+            ),
+          ],
+        },
+    ),
+  },
+  {
     code: 'agent-version-differs',
     severity: 'info',
     area: 'agent',

@@ -78,7 +78,7 @@ function blocked(cidr: string, site: string | undefined, counted: CountedPackets
     text: [
       site === undefined
         ? `${cidr} has no route through Arctic anymore, so this host keeps its traffic off the default route.`
-        : `${cidr} has left site ${site}, so the gateways keep its traffic off their default routes.`,
+        : `${cidr} is no longer connected through site ${site}, so the gateways keep its traffic off their default routes.`,
       ...(packets > 0
         ? [`This host has blocked ${packets} packet${packets === 1 ? '' : 's'}${example}.`]
         : []),
@@ -139,15 +139,17 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     code: 'site-network-blocked',
     severity: 'info',
     area: 'services',
-    summary: 'A protected network has lost its site or its route, and is blocked until it is released.',
+    summary:
+      'A protected network has lost its site or its route, and is blocked until it is released. It is a warning while a host without peers blocks packets.',
     symptoms: ['Traffic is not being routed'],
-    detect({ siteFacts, guard }) {
+    detect({ siteFacts, guard, peers }) {
       if (siteFacts === undefined) return undefined;
       const sites = new Map(siteFacts.blocked.map(({ cidr, site }) => [cidr, site]));
       const counts = new Map(guard?.blocked?.map((one) => [one.cidr, one]));
-      return [...new Set([...sites.keys(), ...counts.keys()])].map((cidr) =>
-        blocked(cidr, sites.get(cidr), counts.get(cidr)),
-      );
+      return [...new Set([...sites.keys(), ...counts.keys()])].map((cidr) => ({
+        ...blocked(cidr, sites.get(cidr), counts.get(cidr)),
+        ...(peers?.length === 0 && counts.get(cidr)?.packets && { severity: 'warning' as const }),
+      }));
     },
   },
   {

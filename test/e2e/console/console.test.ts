@@ -21,7 +21,8 @@ const complaints: string[] = [];
 page.on('pageerror', (error) => complaints.push(error.message));
 page.on('console', (line) => /Content Security|Trusted/.test(line.text()) && complaints.push(line.text()));
 page.on('request', (request) => {
-  const reads = request.method() === 'GET' || /\/v1\/(oauth\/token|console\/sign-ins)$/.test(request.url());
+  const reads =
+    request.method() === 'GET' || /\/v1\/(oauth\/token|console\/sign-(in|out)s)$/.test(request.url());
   if (!reads || new URL(request.url()).origin !== new URL(url).origin) complaints.push(request.url());
 });
 

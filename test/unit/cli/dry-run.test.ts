@@ -60,7 +60,8 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
   await run('sites update bergen --remove-networks 172.16.8.0/24');
   await run('access deny --from all --to 10.3.0.9');
   const closed = /rejected: any -> 172\.16\.1\.0\/24/;
-  const gone = /! unencrypted: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> bypassed/;
+  const gone =
+    /rejected: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> rejected .*released[\s\S]*A specific route/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
     'routes add': [
       '--service web --priority 1 --dest-cidr 10.0.0.0/8',
@@ -68,7 +69,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     ],
     'routes update': [
       '1 --service web --dest-cidr 10.2.0.0/17',
-      /unencrypted: any -> 10\.2\.0\.0\/16 at \S+, except to 10\.2\.0\.0\/17/,
+      /rejected: any -> 10\.2\.0\.0\/16 at \S+, except to 10\.2\.0\.0\/17/,
     ],
     'routes delete': ['1 --service web', gone],
     'services create': [
@@ -96,7 +97,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
     'sites link': ['bergen bodo', /different exit: any -> 172\.16\.3\.0\/24 at bergen/],
     'sites unlink': ['bergen bodo', /^Effect on traffic: none/],
-    'sites disconnect': ['--yes', /unencrypted: any -> 172\.16\.1\.0\/24/],
+    'sites disconnect': ['--yes', closed],
     'sites release': ['172.16.8.0/24', /unencrypted: any -> 172\.16\.8\.0\/24/],
     'peers add': ['oslo.example:8080', /^Dry run: would add oslo/],
     'peers update': ['paris --name paris', /the command would change nothing/],
@@ -123,8 +124,8 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     dry_run: true,
     count: 1,
     effect: {
-      counts: { unencrypted: 1 },
-      changes: [{ dest_cidr: '10.2.0.0/16', after: { outcome: 'direct' } }],
+      counts: { refused: 1 },
+      changes: [{ dest_cidr: '10.2.0.0/16', after: { outcome: 'refused' } }],
     },
   });
 });
@@ -134,7 +135,7 @@ t.test('a dry run neither uses nor spends an idempotency key, and needs to read 
   const body = { changes: [{ kind: 'delete_route', service_id: service, id: 1 }] };
   const send = (path: string) =>
     agent.send('POST', path, { token, body, headers: { 'idempotency-key': '"one"' } });
-  t.match((await send('/v1/dry-run/changes')).body, { count: 1, effect: { counts: { unencrypted: 1 } } });
+  t.match((await send('/v1/dry-run/changes')).body, { count: 1, effect: { counts: { refused: 1 } } });
   t.match((await send('/v1/changes')).body, { count: 1 });
   t.equal((await agent.send('GET', `/v1/services/${service}`, { token })).body.routes.length, 1);
   t.equal((await send('/v1/dry-run/changes')).status, 404, 'the route is gone');
@@ -158,8 +159,13 @@ t.test('a dry run neither uses nor spends an idempotency key, and needs to read 
 t.test('a person is asked before traffic loses its encryption, and a script gets a note', async (t) => {
   const { agent, run, measure } = await makeCluster(t);
   await measure();
-  const { head } = agent.log;
   const move = 'routes update 1 --service web --dest-cidr 10.20.0.0/16';
+  t.match(await run(move, { answers: ['n'] }), {
+    code: 1,
+    stderr: /stays blocked from the default route.*\nMake this change\?/,
+  });
+  await run('services update web --on-failure direct');
+  const { head } = agent.log;
   t.match(await run(move, { answers: ['n'] }), {
     code: 1,
     stderr:

@@ -513,9 +513,8 @@ t.test('a private network that leaves a site is blocked until it is released or 
   const release = (cidr) =>
     execute((now, at) => ({ events: releaseEvents(now, [cidr], at, () => false), result: null }));
   const blocked = () => [hq, paris, rome].map((peer) => blockedIn(views, peer)?.networks.join(' '));
-  update('paris', { add_networks: ['203.0.113.0/24'] });
   change(grant(paris, PARIS));
-  t.strictSame(blocked(), [VOICE, undefined, VOICE], 'neither a public network, nor at its own site');
+  t.strictSame(blocked(), [VOICE, undefined, VOICE], 'not at its own site');
   update('rome', { add_networks: [VOICE] });
   t.strictSame(blocked(), [undefined, undefined, undefined]);
   change({ kind: 'delete_site', id: 'rome' });
@@ -534,6 +533,18 @@ t.test('a private network that leaves a site is blocked until it is released or 
     views.sites().blocked,
     'in any order, and in a snapshot',
   );
+});
+
+t.test('public and disconnected networks are blocked too', async (t) => {
+  const { hq, views, branch, update, change } = createOffices(t);
+  const paris = branch('paris', PARIS);
+  update('paris', { add_networks: ['203.0.113.0/24'] });
+  change(grant(paris, PARIS));
+  t.strictSame(blockedIn(views, hq).networks, ['203.0.113.0/24']);
+  change({ kind: 'connect_sites', settings: { hub: null } });
+  t.strictSame(blockedIn(views, hq).networks, [PARIS, '203.0.113.0/24']);
+  change({ kind: 'connect_sites', settings: { hub: 'hq' } });
+  t.strictSame(blockedIn(views, hq).networks, ['203.0.113.0/24']);
 });
 
 t.test("a branch within the hub's summary is blocked when it goes", async (t) => {
