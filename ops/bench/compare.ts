@@ -11,7 +11,7 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ROOT } from '../lab/lab.ts';
-import { LAST_RELEASE, RELEASES, releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease, RELEASES } from '../lab/release.ts';
 import { type Row, SCENES, type Scene } from './compare/scenes.ts';
 import { judge, type Round, type Verdict } from './compare/verdict.ts';
 import { choose, createSlots } from './lines/rounds.ts';
@@ -119,7 +119,7 @@ const cellsOf = ({ name, rounds, ratio, noise, fell }: Finding): string[] => [
 ];
 
 const release = RELEASES.find((version) => version === options.with);
-const [other = ''] = release === undefined ? [resolve(options.with)] : await releaseCommand(release);
+const [other = ''] = release === undefined ? [resolve(options.with)] : await optimizedRelease(release);
 installPrograms(
   Object.assign({}, ...scenes.flatMap(([, { rows }]) => rows.map(({ work }) => work.packages))),
 );

@@ -8,7 +8,7 @@ import { siteOf } from '../../test/e2e/scenes/routed-site.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import type { Lab, LabOptions } from '../lab/lab.ts';
-import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
 
@@ -23,7 +23,7 @@ const [ROUTED, DIRECT] = ['10.94.0', '10.94.1'];
 
 const tool = await compileTool('loadtool');
 /** The third has `--forward-rules apply`. */
-const programs = [await releaseCommand(LAST_RELEASE), arcticCommand(), arcticCommand()];
+const programs = [await optimizedRelease(LAST_RELEASE), arcticCommand(), arcticCommand()];
 
 /** The median, in milliseconds. */
 async function fetch(lab: Lab, address: string, count: number): Promise<number> {

@@ -15,7 +15,7 @@ import { callerOf, createCluster, eventually } from '../../test/e2e/scenes/clust
 import { arcticCommand } from '../lab/agent.ts';
 import { compileTool } from '../lab/build-tools.ts';
 import { CLIENT_NETWORK, createLab, type Lab, SERVER_NETWORK } from '../lab/lab.ts';
-import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease } from '../lab/release.ts';
 import { record } from './figures/record.ts';
 import { describeMachine } from './machine.ts';
 import { median } from './statistics.ts';
@@ -164,7 +164,7 @@ async function compare(works: Works, labs: readonly Lab[], names: readonly strin
 
 const labs = [await createLab()];
 try {
-  for (const program of [await releaseCommand(LAST_RELEASE), arcticCommand()])
+  for (const program of [await optimizedRelease(LAST_RELEASE), arcticCommand()])
     await connectSites(labs, program);
   if (part === 'access') await connectSites(labs, arcticCommand(), ACCESS_RULES);
   if (part === 'forward') await connectSites(labs, arcticCommand(), [], true);

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { eventually } from '../../test/e2e/scenes/cluster.ts';
 import { arcticCommand } from '../lab/agent.ts';
-import { releaseCommand } from '../lab/release.ts';
+import { optimizedRelease } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';
 import { type Contender, createTcpLab, type TcpLab } from './tcp-lab.ts';
@@ -122,7 +122,7 @@ async function measureOutage(program: readonly string[]): Promise<Readonly<Recor
 
 // Sources that run through tsx would take more memory than the release.
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
-const [released, current] = [await releaseCommand('1.5.0'), arcticCommand()];
+const [released, current] = [await optimizedRelease('1.5.0'), arcticCommand()];
 console.log(`${describeMachine()}\nload average before: ${loadavg()[0]?.toFixed(1)}; ${ROUNDS} rounds\n`);
 console.log('| figure | 1.5.0 | this tree | ratio |\n|---|---|---|---|');
 await compareRates([released, current]);

@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createCluster } from '../../test/e2e/scenes/cluster.ts';
 import { arcticCommand } from '../lab/agent.ts';
 import { ROOT } from '../lab/lab.ts';
-import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
 import { LOADS } from './stranger-load.ts';
 
@@ -83,5 +83,5 @@ async function measure(name: string, program: readonly string[]): Promise<void> 
 }
 
 console.log(describeMachine());
-await measure(LAST_RELEASE, await releaseCommand(LAST_RELEASE));
+await measure(LAST_RELEASE, await optimizedRelease(LAST_RELEASE));
 await measure('this tree', arcticCommand());

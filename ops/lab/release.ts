@@ -56,3 +56,11 @@ export async function releaseCommand(version: Release): Promise<readonly string[
   });
   return [join(directory, 'dist', 'cli', 'main.js')];
 }
+
+/** The same for a benchmark, which needs SQLite as users have it. */
+export async function optimizedRelease(version: Release): Promise<readonly string[]> {
+  const command = await releaseCommand(version);
+  const prepare = join(command[0] ?? '', '../../../ops/setup/prepare.mjs');
+  execFileSync(process.execPath, [prepare, 'build'], { stdio: 'pipe' });
+  return command;
+}

@@ -154,6 +154,7 @@ const RELEASE = [
   'e2e/firewalls/invented',
   'e2e/firewalls/programs',
   'e2e/history/any-host',
+  'e2e/leaks/commands',
   'e2e/leaks/layouts',
   'e2e/membership/closed-cluster',
   'e2e/membership/license',
