@@ -34,33 +34,35 @@ const COMMITS: Readonly<Record<Release, string>> = {
   '1.11.0': '8277f8a6fdd12108f62d6d547cb0d9bc678f3ce1',
 };
 
-/**
- * A release builds with its own lock file and scripts. It starts with this clone's add-ons, and its scripts compile them again if their
- * stamp names other sources. The mode `demo` compiles SQLite in a fraction of the time.
- */
+/** A release builds with its own lock file and scripts, in one of the modes of `prepare.mjs`. */
 const BUILD = `
-  commit=$1 release=$2 node=$3 native=src/native/build
+  commit=$1 release=$2 node=$3 mode=$4
   git cat-file -e "$commit" || { echo "this clone lacks commit $commit; run 'git fetch --unshallow'" >&2; exit 1; }
   git archive "$commit" | tar -x -C "$release"
-  "$node" "$release/ops/setup/prepare.mjs" check
-  lend() { if [ -e "$1" ]; then cp --parents "$@" "$release"; fi; }
-  lend $native/.arctic-sources $native/Release/*.node
-  "$node" "$release/ops/setup/prepare.mjs" demo`;
+  "$node" "$release/ops/setup/prepare.mjs" "$mode"`;
 
-/** The `arctic` command of a release. The first call on a host builds it, which can take a few minutes. */
-export async function releaseCommand(version: Release): Promise<readonly string[]> {
+function build(version: Release, mode: 'demo' | 'build', flags = {}): readonly string[] {
   const commit = COMMITS[version];
+  const env = { ...process.env, ...flags };
   // Add-ons are tied to the ABI of Node.
-  const directory = cached(`release-${version}`, [commit, process.versions.modules, process.arch], (to) => {
-    execFileSync('sh', ['-ec', BUILD, 'sh', commit, to, process.execPath], { cwd: ROOT, stdio: 'pipe' });
-  });
+  const directory = cached(
+    `release-${version}`,
+    [commit, mode, process.versions.modules, process.arch],
+    (to) => {
+      execFileSync('sh', ['-ec', BUILD, 'sh', commit, to, process.execPath, mode], {
+        cwd: ROOT,
+        env,
+        stdio: 'pipe',
+      });
+    },
+  );
   return [join(directory, 'dist', 'cli', 'main.js')];
 }
 
-/** The same for a benchmark, which needs SQLite as users have it. */
-export async function optimizedRelease(version: Release): Promise<readonly string[]> {
-  const command = await releaseCommand(version);
-  const prepare = join(command[0] ?? '', '../../../ops/setup/prepare.mjs');
-  execFileSync(process.execPath, [prepare, 'build'], { stdio: 'pipe' });
-  return command;
-}
+/** The `arctic` command of a release, compiled quickly. The first call on a host builds it, which can take a few minutes. */
+export const releaseCommand = async (version: Release): Promise<readonly string[]> =>
+  build(version, 'demo', { CXXFLAGS: '-O1' });
+
+/** The same as users have it, for a benchmark. */
+export const optimizedRelease = async (version: Release): Promise<readonly string[]> =>
+  build(version, 'build');

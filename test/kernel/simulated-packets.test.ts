@@ -85,14 +85,11 @@ async function waysInLinux(t, { state, listenPort }): Promise<string[]> {
   for (const route of state.routes) await kernel.rt.addRoute({ ...route, oif: linkOf(route.oif)?.index });
   for (const rule of state.rules)
     if (rule.priority > 0 && rule.priority < 32_766) await kernel.rt.addRule(rule);
-  // Not every kernel has this expression, and no program serves the queue here.
-  const isKept = ({ expressions }) => !expressions.some(({ name }) => name === 'queue');
-  for (const { sets, chains, ...table } of state.tables)
+  for (const { sets, ...table } of state.tables)
     await kernel.nft.replaceTable({
       ...table,
       owned: false,
       persist: false,
-      chains: chains.map((chain) => ({ ...chain, rules: chain.rules.filter(isKept) })),
       sets: sets.map((set) => (set.timeoutMs ? { ...set, elements: [] } : set)),
     });
   for (const address of listenPort ? ['0.0.0.0', '::'] : []) {
@@ -113,9 +110,20 @@ async function waysInLinux(t, { state, listenPort }): Promise<string[]> {
   );
 }
 
+/** Not every kernel has this expression, and no program serves the queue here. */
+function withoutQueues(state) {
+  const isKept = ({ expressions }) => !expressions.some(({ name }) => name === 'queue');
+  const tables = state.tables.map((table) => ({
+    ...table,
+    chains: table.chains.map((chain) => ({ ...chain, rules: chain.rules.filter(isKept) })),
+  }));
+  return { ...state, tables };
+}
+
 const all = new Set<string>();
-for (const [name, situation] of Object.entries(situations))
+for (const [name, { state, listenPort }] of Object.entries<{ state; listenPort? }>(situations))
   await t.test(name, async (t) => {
+    const situation = { state: withoutQueues(state), listenPort };
     const named = (ways: string[]) =>
       PACKETS.map(({ protocol, destination }, at) => `${protocol} to ${destination}: ${ways[at]}`);
     const faked = PACKETS.map((packet) => pass(situation.state, packet, situation.listenPort)).map(

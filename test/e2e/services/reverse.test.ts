@@ -82,6 +82,8 @@ t.test(
 
     await call('DELETE', `/v1/services/${id}`);
     await callerOf(member(1))('DELETE', `/v1/services/${service.id}`);
+    const networks = ['10.91.1.0/24', 'fd91:1::/64', '10.91.3.0/24', 'fd91:3::/64'];
+    await call('POST', '/v1/sites/release', { networks });
     await clients.gives('10.91.3.2', 'udp', undefined, 'server');
     await ring('last');
     await eventually('the capture has seen all frames until now', async () => readable('last') === 4);

@@ -56,7 +56,7 @@ await t.test('one command on the branch brings it back, and the head office reco
     for (const site of PLAN.sites)
       t.hasStrict(await hubAt(cluster, site), {
         address: NEW,
-        endpoints: [`http://${NEW}`],
+        endpoints: [`https://${NEW}`],
         address_hints: undefined,
       });
     t.notOk((await commandsAt(cluster, 'hq'))['own-address-lost']);
