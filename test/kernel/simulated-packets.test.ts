@@ -3,7 +3,7 @@ import t from 'tap';
 import { createKernel } from '../../src/kernel/kernel.ts';
 import { loadAddon } from '../../src/native/addon.ts';
 import { openListener } from '../../src/native/transparent.ts';
-import { WIZARD_PLAN } from '../cluster/plan.ts';
+import { HUB, WIZARD_PLAN } from '../cluster/plan.ts';
 import { pass } from '../fake-kernel/packets.ts';
 import { withSimulatedCluster } from '../simulation/cluster/cluster.ts';
 import { joinByVeth, makeNetns } from './netns.ts';
@@ -33,14 +33,19 @@ for one in json.loads(sys.argv[1]):
     client.connect_ex((one['destination'], one['port']))
     if kind == socket.SOCK_DGRAM: client.send(b'hello')`;
 
-const situations = await withSimulatedCluster(WIZARD_PLAN, 1, async ({ acts, sleep }, world) => {
+const situations = await withSimulatedCluster(WIZARD_PLAN, 1, async ({ acts, sleep, arctic }, world) => {
   const shop = world.host('shop');
   const now = () => ({
     state: structuredClone(shop.kernel.state()),
     listenPort: shop.run?.relay.engine.listenPort,
   });
-  await sleep(2_000);
-  const running = now();
+  async function withForwardRules(value: string) {
+    await arctic(HUB, 'peers', 'update', 'shop', '--forward-rules', value);
+    await sleep(2_000);
+    return now();
+  }
+  const skipping = await withForwardRules('skip');
+  const running = await withForwardRules('apply');
   const mend = await acts.cut(['shop/wan0', 'shop/wan1']);
   await sleep(15_000);
   const bypassing = now();
@@ -49,6 +54,7 @@ const situations = await withSimulatedCluster(WIZARD_PLAN, 1, async ({ acts, sle
   const rules = running.state.rules.filter(({ priority }) => priority === 0 || priority >= 32_766);
   return {
     running,
+    'with skipped forward rules': skipping,
     bypassing,
     killed: now(),
     'without a listener': { state: running.state },
