@@ -20,10 +20,13 @@ export interface ConfiguredProtection {
    * flow, because the far end may open direct connections.
    */
   readonly routed: readonly ProtectedNetwork[];
-  /** This host's own networks, and the whole destinations of its services with `direct`. These end a protection. */
-  readonly released: readonly Cidr[];
-  /** Those, and every other network with which a service with `direct` may exchange plaintext. */
-  readonly open: readonly Cidr[];
+  /** Computed on demand, because most hosts with many routes protect nothing. */
+  exceptions(): {
+    /** This host's own networks, and the whole destinations of its services with `direct`. These end a protection. */
+    readonly released: readonly Cidr[];
+    /** Those, and every other network with which a service with `direct` may exchange plaintext. */
+    readonly open: readonly Cidr[];
+  };
 }
 
 const hasReject = ({ on_failure }: ServiceView): boolean => on_failure === 'reject';
@@ -56,13 +59,15 @@ export function configuredProtection(
       ...wholeRoutes(views, [...entries, ...refusing].filter(hasReject)),
       ...clients.map((cidr) => ({ cidr })),
     ].filter(({ cidr }) => isPrivate(cidr)),
-    released: [...networksOf(local), ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],
-    open: [
-      ...networksOf(local),
-      ...direct.flatMap((one) =>
-        routesOf(views, one).flatMap((route) => destinationsOf(views, route, local)),
-      ),
-      ...exits.flatMap((one) => (hasReject(one) ? [] : networksOf(one.source_peer_id))),
-    ],
+    exceptions: () => ({
+      released: [...networksOf(local), ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],
+      open: [
+        ...networksOf(local),
+        ...direct.flatMap((one) =>
+          routesOf(views, one).flatMap((route) => destinationsOf(views, route, local)),
+        ),
+        ...exits.flatMap((one) => (hasReject(one) ? [] : networksOf(one.source_peer_id))),
+      ],
+    }),
   };
 }

@@ -1,8 +1,10 @@
 /** Follows the networks that this host protects (desired-state/protected-networks.ts). The saved guard stores them. */
+
 import type { Cidr } from '../../events/brand.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import { RELEASE_TYPES } from '../../events/sites.ts';
+import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { configuredProtection } from '../../projections/desired/protection.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { observed } from '../desired-state/observed.ts';
@@ -16,19 +18,18 @@ export interface ProtectedNetworksDeps {
 
 export function createProtectedNetworks({ log, projections }: ProtectedNetworksDeps) {
   const state = observed(NOTHING_PROTECTED);
+  /** Not observed, because a new route changes it and no rule. */
+  let remembered: readonly ProtectedNetwork[] = [];
   /** A release counts once. A log that arrives again must not end a later protection of the same network. */
   let applied = new Set<string>();
   let unsubscribe: (() => void) | undefined;
 
-  function follow(before = state.current().remembered, released: readonly Cidr[] = []): void {
+  function follow(released: readonly Cidr[] = []): void {
     const { clients = [] } = projections.desired('firewall').guarded_networks ?? {};
-    state.set(
-      protectedAfter(
-        before,
-        configuredProtection(projections.views, projections.localPeer, clients),
-        released,
-      ),
-    );
+    const configured = configuredProtection(projections.views, projections.localPeer, clients);
+    const after = protectedAfter(remembered, configured, released);
+    remembered = after.remembered;
+    state.set({ former: after.former, blocked: after.blocked, open: after.open });
   }
 
   function takeReleases(): readonly Cidr[] {
@@ -44,14 +45,14 @@ export function createProtectedNetworks({ log, projections }: ProtectedNetworksD
   return {
     state,
     former: (): readonly Cidr[] => [...new Set(state.current().former.map(({ cidr }) => cidr))],
-    saved: (): SavedProtection => ({ networks: state.current().remembered, releases: [...applied] }),
+    saved: (): SavedProtection => ({ networks: remembered, releases: [...applied] }),
     start(saved: SavedProtection | undefined): void {
       applied = new Set(saved?.releases);
-      follow(saved?.networks, takeReleases());
+      remembered = saved?.networks ?? [];
+      follow(takeReleases());
       projections.bus.on('changed', onChanged);
       unsubscribe = log.subscribe((events) => {
-        if (outlineOf(events).some(({ type }) => RELEASE_TYPES.includes(type)))
-          follow(undefined, takeReleases());
+        if (outlineOf(events).some(({ type }) => RELEASE_TYPES.includes(type))) follow(takeReleases());
       });
     },
     stop(): void {

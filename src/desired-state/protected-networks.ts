@@ -11,26 +11,31 @@ import { sortedBy } from '../../projections/desired/guarded-routes.ts';
 import type { ConfiguredProtection } from '../../projections/desired/protection.ts';
 
 export interface Protected {
-  /** All that the host must still know after it has lost its log. */
-  readonly remembered: readonly ProtectedNetwork[];
-  /** Those of them that no site and no route has now. */
+  /** The remembered networks that no site and no route has now. */
   readonly former: readonly ProtectedNetwork[];
   /** Those that the last check blocks. */
   readonly blocked: readonly ProtectedNetwork[];
   readonly open: readonly Cidr[];
 }
 
-export const NOTHING_PROTECTED: Protected = { remembered: [], former: [], blocked: [], open: [] };
+export const NOTHING_PROTECTED: Protected = { former: [], blocked: [], open: [] };
 
 const whole = (cidr: Cidr): ProtectedNetwork => ({ cidr });
 const sorted = (all: readonly ProtectedNetwork[]) => sortedBy(all, ({ cidr, source }) => `${cidr} ${source}`);
 
-/** @param released the networks that operators have released since `before` */
+/**
+ * `remembered` has all that the host must still know after it has lost its log.
+ * @param released the networks that operators have released since `before`
+ */
 export function protectedAfter(
   before: readonly ProtectedNetwork[],
-  { sites, left, routed, released: given, open }: ConfiguredProtection,
+  configured: ConfiguredProtection,
   released: readonly Cidr[],
-): Protected {
+): Protected & { readonly remembered: readonly ProtectedNetwork[] } {
+  const { sites, left, routed } = configured;
+  if ([before, sites, left, routed].every(({ length }) => length === 0))
+    return { ...NOTHING_PROTECTED, remembered: [] };
+  const { released: given, open } = configured.exceptions();
   const present = [...sites.map(whole), ...routed];
   const anySource = networkIndex(present.flatMap(({ cidr, source }) => (source ? [] : cidr)));
   const bySource = present.flatMap(({ cidr, source }) => (source ? { cidr, source } : []));

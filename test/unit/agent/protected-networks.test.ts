@@ -3,8 +3,10 @@ import { blockingNetwork, protectedAfter } from '../../../src/desired-state/prot
 
 const NOTHING = { sites: [], left: [], routed: [], released: [], open: [] };
 const [PARIS, SUMMARY] = ['10.1.0.0/24', '10.0.0.0/8'];
-const after = (before, configured, released = []) =>
-  protectedAfter(before.remembered, { ...NOTHING, ...configured }, released);
+function after(before, configured, released = []) {
+  const all = { ...NOTHING, ...configured };
+  return protectedAfter(before.remembered, { ...all, exceptions: () => all }, released);
+}
 const from = (configured) => after({ remembered: [] }, configured);
 const blocks = (state, destination, source?) =>
   blockingNetwork(state, `${destination}/32`, source && `${source}/32`)?.cidr;
