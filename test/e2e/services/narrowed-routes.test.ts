@@ -164,6 +164,8 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   await call('PUT', `${routes}/4`, { ports: '22,445', except_cidrs: [`${PHONES}/32`] });
   await call('PUT', `${routes}/5?reset_flows=true`, { priority: 3 });
   await eventually('SSH is reset', async () => ssh.output().includes('reset'));
+  await goes('what the whole route protected stays blocked', { [`tcp ${FILES} 80`]: 'blocked' });
+  t.match(await arctic('sites release 10.91.3.0/24 --yes'), { code: 0 });
   await goes('narrowed again', { [`tcp ${FILES} 80`]: 'direct', [`udp ${FILES} 22`]: 'carried' });
   t.strictSame(
     [web.output(), phone.output()],

@@ -61,6 +61,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     within(`an open flow moves to ${address}`, async () => call.output().endsWith(`${address}\n`));
   const addRoute = (site: string, path: string, dest_cidr: string) =>
     s.call(site, 'POST', `${path}/routes`, { routes: [{ priority: 100, dest_cidr }] });
+  const release = () => s.call('hub', 'POST', '/v1/sites/release', { networks: [west.network] });
 
   const first = await s.addService('east', 'hub', { on_failure: 'reject' }, ['west', 'hub']);
   await seenFrom('west', 'hub');
@@ -106,6 +107,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     const route = `${second}/routes/${routes[0].id}`;
     await s.call('hub', 'PUT', second, { transport_type: 'tcp' });
     await s.call('hub', 'PUT', route, { source_cidr: '192.0.2.0/24' });
+    await release();
     await seenFrom('west', 'hub');
     await callLeavesAt(lab.host('hub').address.ipv4);
     await s.call('hub', 'PUT', route, { source_cidr: s.lanOf('east').network });
@@ -119,6 +121,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
       protocol: 'udp',
       ports: '7000',
     });
+    await release();
     await within(
       'TCP stays',
       async () => (await s.send('east', 'west', 'tcp')) === lab.host('hub').address.ipv4,
@@ -177,6 +180,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
 
   await t.test("a wide route of the hub leaves other services' traffic alone", async (t) => {
     await s.call('hub', 'DELETE', second);
+    await release();
     second = await s.addService('hub', 'west', {}, ['east']);
     await addRoute('hub', second, '10.91.0.0/16');
     await s.carries('hub', 'west', 'udp');
