@@ -208,7 +208,7 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
       const against = name === 'jsonl' || name === 'csv' ? [] : ['--against', fileOf(`${when}.all`)];
       await timed(`verify ${name}`, () => arctic('audit', 'verify', fileOf(`${when}.${name}`), ...against));
     }
-    const whole = (await hq.send('GET', '/v1/audit?format=csv', { token })).text;
+    const whole = (await hq.send('GET', '/v1/audit?format=csv&without_license=false', { token })).text;
     t.equal(new Set(whole.match(/cor_\d+\b/g)).size, count, 'an export has every forged event');
     const report = (await hq.send('GET', '/v1/audit?format=report', { token })).text;
     t.match(report, /"hq-admin",[^\n]*"service web created/, "the report keeps the operator's name");

@@ -1,13 +1,15 @@
 /** Access tokens that were revoked before their expiry. Every member accepts a token, so its revocation is an event. */
-import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
+import type { AnyNewEvent, Entry, StoredEvent } from '../../../events/envelope.ts';
 import { ArcticError } from '../../../events/errors.ts';
 import { newCorrelationId } from '../../../events/ids.ts';
+import { outlineOf } from '../../../events/log/outline.ts';
 import { calling } from '../../../events/slices.ts';
 import { CLOCK_TOLERANCE_SECONDS, type TokenClaims } from '../../identity/tokens.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 import type { ApiDeps } from '../ports.ts';
 
 const TYPES = ['token.revoked', 'token.revoked_locally'] as const;
+const isRevocation = ({ type }: StoredEvent): boolean => TYPES.some((one) => one === type);
 /** Events that the tokens of one credential can cause: 100 at once, then 100 a day. A script may expose a new token every minute. */
 const EVENTS = { burst: 100, perSecond: 100 / 86_400, maxKeys: 10_000 } as const;
 
@@ -30,8 +32,8 @@ export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps
     if (until > Math.max(clock.now(), revoked.get(tokenId) ?? 0)) revoked.set(tokenId, until);
   }
 
-  function follow(all: readonly { readonly type: string }[]): void {
-    for (const event of all as readonly AnyEvent[])
+  function follow(all: readonly Entry[]): void {
+    for (const event of all)
       if (event.type === 'token.revoked' || event.type === 'token.revoked_locally') {
         add(event.data.token_id, event.data.expires_at_ms);
         if (event.type === 'token.revoked' && revoked.has(event.data.token_id))
@@ -41,7 +43,7 @@ export function createRevocations({ log, clock, ids, executor, logger }: ApiDeps
   for (const page of log.pages({ types: TYPES })) follow(page);
 
   return {
-    stop: log.subscribe(follow),
+    stop: log.subscribe((all) => follow(outlineOf(all).filter(isRevocation).map(log.check))),
     has: ({ tokenId }) => revoked.has(tokenId),
     async revoke({ tokenId, clientId, expiresAt }, reason, address) {
       if (revoked.has(tokenId)) return shared.has(tokenId);
