@@ -128,7 +128,8 @@ t.test('a line test', { timeout: 600_000 }, async (t) => {
   await t.test('a stalled transfer ends by itself, and the others count', async (t) => {
     const before = await listeners();
     await disturb(
-      'out tcp sport 8080 meta length > 1400 drop',
+      // Spares the TLS handshake.
+      'out tcp sport 8080 meta length > 1400 ct bytes > 8000 drop',
       'in tcp dport 8080 tcp flags & psh == psh meta length < 100 numgen inc mod 19 == 0 drop',
     );
     const running = entry.agent.request('POST', `${service}/test`, {

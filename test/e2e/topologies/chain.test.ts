@@ -72,7 +72,7 @@ t.test('through a hub', { timeout: 300_000 }, async (t) => {
     await callLeavesAt(west.gateway);
     await lab.exec('core', [
       'nft',
-      `table inet watch { chain across { type filter hook forward priority -10; ip daddr ${west.network} counter; ip saddr ${west.network} counter; }; }`,
+      `table inet watch { set senders { type ipv4_addr; flags dynamic; }; chain across { type filter hook forward priority -10; ip daddr ${west.network} counter add @senders { ip saddr }; ip saddr ${west.network} counter; }; }`,
     ]);
     await seenFrom('west', 'west');
     await seenFrom('hub', 'hub');
