@@ -99,7 +99,14 @@ t.test(
     await isWhole();
 
     const onEntry = operate(
-      entry.setup('--name', 'entry', '--no-wait-for-client', '--join', await rebuild('entry', 'rome')),
+      entry.setup(
+        '--name',
+        'entry',
+        '--no-wait-for-client',
+        '--no-reverse',
+        '--join',
+        await rebuild('entry', 'rome'),
+      ),
     );
     await onEntry.accept(SUMMARY, /^Go ahead/);
     await onEntry.answer(/\? Replace the old entry\?/);
