@@ -1,5 +1,6 @@
 /** Finds traffic that this host forwards only because Arctic has turned forwarding on, and that the guard would refuse. */
 import type { Kernel, TrackedFlow } from '../kernel/contract.ts';
+import { textOfAddress } from '../kernel/rt/cidr.ts';
 import type { SysctlMemory } from '../reconcilers/contract.ts';
 import { readOwnForwarding } from '../reconcilers/firewall/own-forwarding.ts';
 import { LABEL } from '../rules/state.ts';
@@ -28,7 +29,8 @@ export async function findStrayFlow(kernel: Kernel, memory: SysctlMemory): Promi
     const name = route?.type === 'unicast' ? names.get(route.oif ?? 0) : undefined;
     return name === undefined || guests.includes(name) ? undefined : name;
   };
-  for (const { source, destination } of flows.slice(0, MAX_FLOWS)) {
+  for (const flow of flows.slice(0, MAX_FLOWS)) {
+    const [source = '', destination = ''] = [flow.source, flow.destination].map(textOfAddress);
     const [from, to] = [await interfaceTo(source), await interfaceTo(destination)];
     if (from && to && from !== to) return `${source} on ${from} to ${destination} on ${to}`;
   }

@@ -7,14 +7,9 @@ import { releaseCommand } from '../../../ops/lab/release.ts';
 import { callerOf, createCluster, eventually, type Member } from '../scenes/cluster.ts';
 import { serve } from '../scenes/watched-line.ts';
 import { agreement } from './mixed-cluster.ts';
+import { checkUpgrade } from './upgrade-check.ts';
 
 const PUBLIC_EXIT = '203.0.113.2';
-// The command itself would install systemd units on this machine.
-const CHECK = `
-import { inspectOldDefaults } from './src/host/inspection.ts';
-import { readAgentSettings } from './cli/config/agent-settings.ts';
-import { requireChosenDefaults } from './cli/setup/old-defaults.ts';
-await requireChosenDefaults('2.0.0', readAgentSettings(process.env), inspectOldDefaults).catch(({ message }) => console.log(message));`;
 
 t.test('an upgraded cluster becomes safe where that cuts nothing', { timeout: 400_000 }, async (t) => {
   const released = await releaseCommand('1.11.0');
@@ -28,12 +23,6 @@ t.test('an upgraded cluster becomes safe where that cuts nothing', { timeout: 40
   async function restart({ agent: { host } }: Member, program?: readonly string[]): Promise<void> {
     await lab.agents.findLast((agent) => agent.host === host)?.stop();
     await lab.startAgent(host.name, { env, program: program ?? arcticCommand() });
-  }
-  async function check({ agent }: Member): Promise<string> {
-    const directories = { DATA_DIR: agent.dataDir, CONFIG_DIR: agent.configDir };
-    const argv = [process.execPath, '--import=tsx', '--input-type=module', '-e', CHECK];
-    return (await lab.exec(agent.host.name, argv, { env: directories, cwd: process.cwd(), timeout: 90_000 }))
-      .stdout;
   }
 
   await sh('exit', `ip address add ${PUBLIC_EXIT}/32 dev lo`);
@@ -67,14 +56,14 @@ t.test('an upgraded cluster becomes safe where that cuts nothing', { timeout: 40
     'entry',
     `nft 'table inet site { chain f { type filter hook forward priority 0; tcp dport 23 drop; }; }'`,
   );
-  t.same((await check(entry)).match(/(?<=arctic )\w+ update \S+/g), [
+  t.same((await checkUpgrade(lab, entry)).match(/(?<=arctic )\w+ update \S+/g), [
     'services update public',
     'services update routed',
     'peers update entry',
   ]);
   await sh('entry', 'nft delete table inet site');
   writeFileSync(join(entry.agent.configDir, 'keep-old-defaults'), '');
-  t.equal(await check(entry), '', 'the operator has chosen');
+  t.equal(await checkUpgrade(lab, entry), '', 'the operator has chosen');
 
   const logged = async (type: string) => (await call('GET', `/v1/events?type=${type}`)).events;
   const switches = async () =>
