@@ -103,8 +103,8 @@ export function protectionNote({ changes }: Effect): string | undefined {
   return (
     lost &&
     printable(
-      `Note: ${lost.dest_cidr} stays blocked from the default route. A specific route of the host would carry its traffic, NOT encrypted. ` +
-        "'arctic sites list' shows how to release it.",
+      `Note: at ${lost.entry.name}, ${lost.dest_cidr} stays blocked from the default route. A specific route of the host would carry its traffic, NOT encrypted. ` +
+        "There, 'arctic sites list' shows how to release it.",
     )
   );
 }

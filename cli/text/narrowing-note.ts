@@ -1,4 +1,4 @@
-/** An operator who narrows a site's own route usually wants to block the rest, and a route blocks nothing. */
+/** An operator who narrows a site's own route usually wants to deny the rest, which is the job of an access rule. */
 import type { AnyChoice } from '../../events/net/route-choice.ts';
 import { ALL_SITES } from '../../events/sites.ts';
 import type { Client } from '../client/client.ts';
@@ -26,8 +26,8 @@ async function noteOf(client: Client, service: string, number: string, change: N
       ...Object.entries(flags).flatMap(([name, value]) => (value ? `--${name} ${shellWord(value)}` : [])),
     ].join(' ');
   return [
-    'Note: a narrower route blocks nothing. The other traffic loses its route.',
-    'To block that traffic, leave the route whole, and run:',
+    'Note: a narrower route is not an access rule. The other traffic only loses its route.',
+    'To deny that traffic, leave the route whole, and run:',
     command('allow', { from: source_cidr ?? from, to: dest_cidr ?? to, protocol, ports }),
     command('deny', { from, to }),
   ]

@@ -54,7 +54,7 @@ t.test('add a VLAN', LIMIT, async (t) => {
   await follow('sites.md', "Change a site's networks", { '10.1.0.0/24': '10.91.1.0/24' });
   t.match((await siteNamed('rome')).networks.join(), '10.1.20.0/24');
   await follow('sites.md', 'Keep a network local');
-  await follow('sites.md', 'When a network leaves a site');
+  await follow('reject.md', 'Protected networks');
   await reaches('10.91.3.2');
 });
 
