@@ -75,8 +75,11 @@ export async function askAgent(
   const gap = (what: string) => (error: unknown) => void gaps.push(`${what}: ${toFailure(error).message}`);
   const ask = <Path extends string>(what: string, path: Path) => client.get(path).catch(gap(what));
   let refusal: string | undefined;
-  const status = await client.get('/v1/cluster/status').catch((error: unknown) => {
-    if (error instanceof Refusal && error.status === 401) refusal = error.message;
+  const status = await client.get('/v1/cluster/status').catch(async (error: unknown) => {
+    if (error instanceof Refusal && error.status === 401) {
+      const hasSavedLogin = Object.keys((await context.config()).clusters).length > 0;
+      if (hasSavedLogin || !error.lacksCredential) refusal = error.message;
+    }
     return gap('peers, clock and lock')(error);
   });
   if (status === undefined) return { facts: { agent: { ...agent, refusal } }, gaps, reported: [] };
