@@ -13,7 +13,6 @@ t.setTimeout(300_000);
 const file = join(temporaryDirectory(t), 'audit.tar.gz');
 const STATES = ['encrypted', 'rejected', 'failed', 'plaintext', 'unknown'];
 const [TYPO_MS, OUTAGE_MS, LEAK_MS] = [30_000, 40_000, 60_000];
-/** A gateway does not block a public network that has left its site. */
 const [TYPO, INTENDED] = ['198.18.30.0/24', '198.18.20.0/24'];
 const BLOCKED = '10.99.0.0/24';
 const [LEAKING, DELETED] = ['198.18.50.0/24', '198.18.60.0/24'];
@@ -34,6 +33,7 @@ for (const seed of seeds('1')) {
       await hq(`sites update paris --yes --remove-networks ${TYPO} --add-networks ${INTENDED}`);
       await sleep(10_000);
       await hq(`sites update rome --yes --remove-networks ${LEAKING}`);
+      await hq(`sites release ${LEAKING} --yes`);
       const leaked = now();
       await sleep(5_000);
       await acts.stop('rome', 'stop');
