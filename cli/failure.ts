@@ -99,7 +99,7 @@ export function toFailure(error: unknown): Failure {
   return new Failure(EXIT.general, text.split('\n')[0] ?? 'unknown fault', [], { cause: error });
 }
 
-/** A narrow credential or an older agent costs one part of an answer, not all of it. */
+/** A narrow credential costs one part of an answer, not all of it. */
 export const orRefusal = <T>(answer: Promise<T>): Promise<T | Refusal> =>
   answer.catch((error: unknown) => {
     if (error instanceof Refusal) return error;

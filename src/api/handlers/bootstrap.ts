@@ -78,7 +78,7 @@ export function bootstrapEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/license', (request) => {
     const { signature, ...terms } = licenseResource(context);
-    // Whoever holds the whole document can take over an unclaimed host.
+    // The whole document can take over an unclaimed host.
     return covers(request.caller.scopes, 'admin') ? { ...terms, signature } : terms;
   });
 
