@@ -10,15 +10,18 @@ const NFT_BUILDERS = [
 ];
 
 const ROOMS = {
+  'src/vocabulary': [],
+  'src/scheduling': [],
   events: [],
-  projections: ['events'],
+  projections: ['events', 'src/audit/contract.ts', 'src/audit/format.ts'],
+  'src/audit': ['events'],
   'src/commands': ['events', 'projections'],
   'src/health': ['events'],
-  'src/api': ['events', 'projections', 'src/commands', 'src/identity', 'src/health'],
-  'src/gossip': ['events', 'projections', 'src/commands', 'src/identity'],
+  'src/api': ['events', 'projections', 'src/audit', 'src/commands', 'src/identity', 'src/health'],
+  'src/gossip': ['events', 'projections', 'src/audit', 'src/commands', 'src/identity'],
   'src/rules': ['events', 'projections', ...NFT_BUILDERS],
   'src/reconcilers': ['events', 'projections', 'src/kernel', 'src/engines', 'src/rules'],
-  'src/kernel': ['src/native', 'events/clock.ts'],
+  'src/kernel': ['src/native'],
   'src/engines': ['src/kernel', 'src/native'],
   'src/line-test': ['events', 'src/kernel', 'src/native'],
   'src/native': ['src/installation.ts'],
@@ -44,6 +47,7 @@ const ROOMS = {
   'src/console': [
     'events',
     'projections/verdict',
+    'src/audit',
     'projections/history/availability.ts',
     'projections/history/service-times.ts',
     'cli/answers.ts',
@@ -53,6 +57,7 @@ const ROOMS = {
   cli: [
     'events',
     'projections',
+    'src/audit',
     'src/commands',
     'src/identity',
     'src/health',
@@ -74,19 +79,14 @@ const within = (place) => (place.endsWith('.ts') ? `^${place.replaceAll('.', '\\
 const OURS = '^(events|projections|src|cli|fixtures|ops|test)/';
 
 /** Files whose types every room of src/ and the CLI may import. ops/test/checks.ts knows the rule by its name. */
-const CONTRACTS = [
-  '/contract\\.ts$',
-  '^src/api/schemas/',
-  '^events/(brand|clock|net/data-ports)\\.ts$',
-  '^projections/views\\.ts$',
-];
-const INNERMOST = ['events', 'projections'];
-/** Every room shares the event loop. */
-const PACING = ['events/slices.ts', 'events/recurring.ts'];
+const CONTRACTS = ['/contract\\.ts$', '^src/api/schemas/', '^projections/views\\.ts$'];
+const INNERMOST = ['src/vocabulary', 'src/scheduling', 'events', 'projections'];
+/** Every room shares these words, and the event loop. */
+const LEAVES = ['src/vocabulary', 'src/scheduling'];
 
 const rooms = Object.entries(ROOMS).flatMap(([room, allowed]) => {
   const from = { path: within(room) };
-  const open = [room, ...PACING, ...allowed].map(within).concat(room === 'cli' ? [AGENT, OFFLINE] : []);
+  const open = [room, ...LEAVES, ...allowed].map(within).concat(room === 'cli' ? [AGENT, OFFLINE] : []);
   return [
     {
       name: `room-${room.replace('/', '-')}`,

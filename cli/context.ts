@@ -1,4 +1,4 @@
-import type { Clock } from '../events/clock.ts';
+import type { Clock } from '../src/vocabulary/clock.ts';
 import type { Client } from './client/client.ts';
 import type { Trust } from './client/trust.ts';
 import type { Config, ConfigCluster } from './config/config.ts';

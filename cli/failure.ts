@@ -1,5 +1,11 @@
-import { type ArcticError, ERRORS, type ErrorCode, type ErrorDetail, EXIT } from '../events/errors.ts';
 import { brokenInstallation, loadFault } from '../src/installation.ts';
+import {
+  type ArcticError,
+  ERRORS,
+  type ErrorCode,
+  type ErrorDetail,
+  EXIT,
+} from '../src/vocabulary/errors.ts';
 
 /** A refusal with its exit code (SPEC section 6). The message is one clear line without the `Error: ` before it. */
 export class Failure extends Error {

@@ -1,4 +1,4 @@
-import { utcText } from '../events/time/moment.ts';
+import { utcText } from '../src/vocabulary/time/moment.ts';
 
 /** A JSON object of unknown shape, such as a file holds. The API's answers have types: see answers.ts. */
 export type Row = Readonly<Record<string, unknown>>;

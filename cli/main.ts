@@ -1,9 +1,9 @@
 #!/usr/bin/env -S node --
-// The -- keeps Node from taking our own --env-file for its own.
-// This file is bundled alone and for old Node versions, so that it can say why the rest does not load.
-import { EXIT } from '../events/errors.ts';
 import manifest from '../package.json' with { type: 'json' };
 import { brokenInstallation, damagedFile, loadFault } from '../src/installation.ts';
+// The -- keeps Node from taking our own --env-file for its own.
+// This file is bundled alone and for old Node versions, so that it can say why the rest does not load.
+import { EXIT } from '../src/vocabulary/errors.ts';
 import { systemReason } from './failure.ts';
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

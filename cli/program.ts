@@ -1,7 +1,7 @@
 import sade from 'sade';
-import { systemClock } from '../events/clock.ts';
-import { type ErrorDetail, EXIT, schemaFaultText } from '../events/errors.ts';
 import { readBuild, readVersion } from '../src/version.ts';
+import { systemClock } from '../src/vocabulary/clock.ts';
+import { type ErrorDetail, EXIT, schemaFaultText } from '../src/vocabulary/errors.ts';
 import type { MemberDatabases } from './audit/offline.ts';
 import type { Command, Group } from './command.ts';
 import { Failure, isRefusal, Refusal, toFailure, usageFailure } from './failure.ts';

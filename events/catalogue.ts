@@ -1,4 +1,5 @@
 import type { Static } from 'typebox';
+import type { Stream } from '../src/vocabulary/stream.ts';
 import { AccessRuleAdded, AccessRuleDeleted } from './catalogue/access.ts';
 import { ChangeExplained } from './catalogue/change.ts';
 import {
@@ -129,7 +130,6 @@ import {
   SiteStandbyHubSet,
   SiteUpdated,
 } from './catalogue/site.ts';
-import type { Stream } from './stream.ts';
 
 /**
  * What a type means when a limited member signs it. Members refuse a type whose row says nothing.

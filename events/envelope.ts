@@ -1,6 +1,6 @@
-import type { EventId, Hlc, PeerId, Position } from './brand.ts';
+import type { EventId, Hlc, PeerId, Position } from '../src/vocabulary/brand.ts';
+import type { Stream } from '../src/vocabulary/stream.ts';
 import type { EventData, EventType } from './catalogue.ts';
-import type { Stream } from './stream.ts';
 
 export type { Stream };
 

@@ -1,9 +1,9 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { Compile, type Validator } from 'typebox/compile';
+import type { ErrorDetail } from '../src/vocabulary/errors.ts';
 import { EventIdField, HlcField, PeerIdField } from './catalogue/fields.ts';
 import { CATALOGUE, type EventType, isKnownType } from './catalogue.ts';
 import type { Actor, AnyEvent, Stream } from './envelope.ts';
-import type { ErrorDetail } from './errors.ts';
 import { canonicalJson } from './proof/canonical.ts';
 import { upcast } from './upcast.ts';
 

@@ -1,7 +1,7 @@
+import { ArcticError } from '../src/vocabulary/errors.ts';
+import { didYouMean } from '../src/vocabulary/text/suggest.ts';
 import { CATALOGUE, isKnownType } from './catalogue.ts';
-import { ArcticError } from './errors.ts';
 import type { LogReader } from './log/contract.ts';
-import { didYouMean } from './text/suggest.ts';
 
 /**
  * Refuses to look for events of a type that does not exist: a slip would pass for a history in which nothing happened. What only

@@ -1,9 +1,9 @@
 /** Where carriers and the tunnel may dial a peer. */
 
-import { supports } from '../events/features.ts';
-import { splitAddress } from '../events/net/address.ts';
-import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
-import { authorityOf } from '../events/net/endpoint.ts';
+import { supports } from '../src/vocabulary/features.ts';
+import { splitAddress } from '../src/vocabulary/net/address.ts';
+import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../src/vocabulary/net/data-ports.ts';
+import { authorityOf } from '../src/vocabulary/net/endpoint.ts';
 import type { PeerView } from './views.ts';
 
 /** The port of the peer's API at one of its hosts. Undefined for an agent that takes no links there. */

@@ -1,4 +1,3 @@
-import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../events/envelope.ts';
 import { readable } from '../events/gate/readable.ts';
@@ -6,8 +5,9 @@ import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
 import { type Claim, claimOf } from '../events/roles/claims.ts';
 import { cutOf, isPastEnd, meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
-import { setsRoutes } from '../events/route-settings.ts';
-import { atOnce, type Work } from '../events/slices.ts';
+import { atOnce, type Work } from '../src/scheduling/slices.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../src/vocabulary/brand.ts';
+import { setsRoutes } from '../src/vocabulary/route-settings.ts';
 import { memoLast } from './desired/memo.ts';
 import { sha256 } from './digest.ts';
 import { AccessRules } from './folds/access-rules.ts';

@@ -1,9 +1,14 @@
 /** Questions about locked services. Pure, but for `hostEnforcesLocks`, which reads a log. */
 import { CATALOGUE } from '../events/catalogue.ts';
-import { supports } from '../events/features.ts';
 import type { LogReader } from '../events/log/contract.ts';
-import { addressHex, prefixLength } from '../events/net/cidr.ts';
-import { type AnyChoice, destinationOf, portRanges, protocolsOf } from '../events/net/route-choice.ts';
+import { supports } from '../src/vocabulary/features.ts';
+import { addressHex, prefixLength } from '../src/vocabulary/net/cidr.ts';
+import {
+  type AnyChoice,
+  destinationOf,
+  portRanges,
+  protocolsOf,
+} from '../src/vocabulary/net/route-choice.ts';
 import { classOfRoute } from './desired/firewall.ts';
 import { compareClasses } from './desired/precedence.ts';
 import { Fold } from './fold.ts';

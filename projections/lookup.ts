@@ -1,13 +1,13 @@
-import type { Cidr, PeerId } from '../events/brand.ts';
-import { familyOf, widerNetworks } from '../events/net/cidr.ts';
+import { isPause, type Work } from '../src/scheduling/slices.ts';
+import type { Cidr, PeerId } from '../src/vocabulary/brand.ts';
+import { familyOf, widerNetworks } from '../src/vocabulary/net/cidr.ts';
 import {
   isExcepted,
   isNarrowed,
   type Protocol,
   protocolNumber,
   takesTraffic,
-} from '../events/net/route-choice.ts';
-import { isPause, type Work } from '../events/slices.ts';
+} from '../src/vocabulary/net/route-choice.ts';
 import { declaredAt, termsOf } from './desired/declared-networks.ts';
 import {
   coverageOf,

@@ -1,6 +1,6 @@
-import type { ClientId, PeerId, RouteKey, ServiceId } from '../events/brand.ts';
 import { bootstrapName, type NameOf, printable } from '../events/text/describe.ts';
-import { siteName } from '../events/text/free-name.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../src/vocabulary/brand.ts';
+import { siteName } from '../src/vocabulary/text/free-name.ts';
 import type { CredentialView, Views } from './views.ts';
 
 /** The current names of services, peers and credentials, and the numbers of routes and access rules. */

@@ -1,10 +1,10 @@
-import type { PeerId, ServiceId } from '../events/brand.ts';
 import { CATALOGUE } from '../events/catalogue.ts';
-import { supports } from '../events/features.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import { ADDS_ROUTE } from '../events/log/outline.ts';
-import { isNarrowed } from '../events/net/route-choice.ts';
-import { namesSites } from '../events/sites.ts';
+import type { PeerId, ServiceId } from '../src/vocabulary/brand.ts';
+import { supports } from '../src/vocabulary/features.ts';
+import { isNarrowed } from '../src/vocabulary/net/route-choice.ts';
+import { namesSites } from '../src/vocabulary/sites.ts';
 import { namedExits } from './desired/relevant.ts';
 import { Fold } from './fold.ts';
 import type { Views } from './views.ts';

@@ -1,8 +1,8 @@
 /** Questions about the roles of members. */
 
-import type { PeerId } from '../events/brand.ts';
 import type { LogReader } from '../events/log/contract.ts';
 import { standingOf } from '../events/roles/standing.ts';
+import type { PeerId } from '../src/vocabulary/brand.ts';
 import type { PeerView, Views } from './views.ts';
 
 export const isLimited = (views: Pick<Views, 'roles'>, peer: PeerId): boolean =>

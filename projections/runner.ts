@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EventEmitter } from 'eventemitter3';
-import type { PeerId, Position, ServiceId } from '../events/brand.ts';
-import type { Clock } from '../events/clock.ts';
 import type { StoredEvent } from '../events/envelope.ts';
-import { supports } from '../events/features.ts';
 import type { Log } from '../events/log/contract.ts';
 import { outlineOf } from '../events/log/outline.ts';
-import { atOnce, calling, nextSlice, type Work } from '../events/slices.ts';
+import { atOnce, calling, nextSlice, type Work } from '../src/scheduling/slices.ts';
+import type { PeerId, Position, ServiceId } from '../src/vocabulary/brand.ts';
+import type { Clock } from '../src/vocabulary/clock.ts';
+import { supports } from '../src/vocabulary/features.ts';
 import { accessPolicy } from './access/policy.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';

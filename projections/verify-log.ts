@@ -1,5 +1,5 @@
-import type { Position } from '../events/brand.ts';
 import type { LogReader } from '../events/log/contract.ts';
+import type { Position } from '../src/vocabulary/brand.ts';
 import { Fold, VIEW_NAMES } from './fold.ts';
 import { pagesAfter } from './history/past.ts';
 import { foldAll, settled } from './history/replay.ts';

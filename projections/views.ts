@@ -1,4 +1,5 @@
-import type { AccessTerms } from '../events/access.ts';
+import type { Signed, Standing } from '../events/roles/standing.ts';
+import type { AccessTerms } from '../src/vocabulary/access.ts';
 import type {
   Cidr,
   ClientId,
@@ -11,14 +12,13 @@ import type {
   RouteKey,
   ServiceId,
   SiteId,
-} from '../events/brand.ts';
-import type { Choice } from '../events/net/route-choice.ts';
-import type { PeerSettings } from '../events/peer-settings.ts';
-import type { Signed, Standing } from '../events/roles/standing.ts';
-import type { AddedRouteSettings } from '../events/route-settings.ts';
-import type { ServiceSettings } from '../events/service-settings.ts';
-import type { AddedSiteSettings } from '../events/site-settings.ts';
-import type { BranchReach } from '../events/sites.ts';
+} from '../src/vocabulary/brand.ts';
+import type { Choice } from '../src/vocabulary/net/route-choice.ts';
+import type { PeerSettings } from '../src/vocabulary/peer-settings.ts';
+import type { AddedRouteSettings } from '../src/vocabulary/route-settings.ts';
+import type { ServiceSettings } from '../src/vocabulary/service-settings.ts';
+import type { AddedSiteSettings } from '../src/vocabulary/site-settings.ts';
+import type { BranchReach } from '../src/vocabulary/sites.ts';
 import type { Refusals } from './folds/roles.ts';
 
 /**

@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
-import { ArcticError } from '../events/errors.ts';
-import { ADDRESS_FORM, parseAddress } from '../events/net/address.ts';
-import { type AnnouncedPorts, DEFAULT_PORTS } from '../events/net/data-ports.ts';
-import { itemsOf } from '../events/text/list.ts';
+import { ArcticError } from './vocabulary/errors.ts';
+import { ADDRESS_FORM, parseAddress } from './vocabulary/net/address.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from './vocabulary/net/data-ports.ts';
+import { itemsOf } from './vocabulary/text/list.ts';
 
 /** Everything an operator can set (SPEC section 3). Read once at start; a fault names its variable. */
 export interface Settings {

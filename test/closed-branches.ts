@@ -1,12 +1,13 @@
 /** The events of a branch that has joined connected offices, without an agent behind them. */
-import type { PeerId } from '../events/brand.ts';
-import type { Random } from '../events/clock.ts';
+
 import type { AnyNewEvent } from '../events/envelope.ts';
-import type { Ids } from '../events/ids.ts';
 import { publicKeyOfSeed } from '../events/proof/ed25519.ts';
 import { peerIdOf } from '../events/proof/peer-id.ts';
-import { ALL_SITES } from '../events/sites.ts';
 import { readVersion } from '../src/version.ts';
+import type { PeerId } from '../src/vocabulary/brand.ts';
+import type { Random } from '../src/vocabulary/clock.ts';
+import type { Ids } from '../src/vocabulary/ids.ts';
+import { ALL_SITES } from '../src/vocabulary/sites.ts';
 
 export const networkOfBranch = (number: number): string =>
   `10.${100 + (number >> 7)}.${2 * (number & 127)}.0/24`;

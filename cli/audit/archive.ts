@@ -13,9 +13,9 @@ import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { constants, createGunzip, createGzip, gunzipSync } from 'node:zlib';
-import { BUNDLE_ROOT } from '../../events/audit/bundle.ts';
-import { createLineGuard, LimitError, MAX_FILES, maxUnpacked } from '../../events/audit/limits.ts';
-import { EXIT } from '../../events/errors.ts';
+import { BUNDLE_ROOT } from '../../src/audit/bundle.ts';
+import { createLineGuard, LimitError, MAX_FILES, maxUnpacked } from '../../src/audit/limits.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { errorCode, Failure } from '../failure.ts';
 import { ForeignArchive, readTar, type TarEntry, writeTar } from '../files/tar.ts';
 

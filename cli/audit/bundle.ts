@@ -1,5 +1,6 @@
 /** Opens an audit bundle, and checks the archive, the seal and the list of members. Each step runs only if the one before it has passed. */
 import { readFileSync, statSync } from 'node:fs';
+import { signatureBytes } from '../../events/proof/ed25519.ts';
 import {
   type BundleIndex,
   bundleMessage,
@@ -9,10 +10,9 @@ import {
   readSeal,
   type Seal,
   sumFaults,
-} from '../../events/audit/bundle.ts';
-import { createAuditKeys } from '../../events/audit/keys.ts';
-import { MAX_MEMBERS } from '../../events/audit/limits.ts';
-import { signatureBytes } from '../../events/proof/ed25519.ts';
+} from '../../src/audit/bundle.ts';
+import { createAuditKeys } from '../../src/audit/keys.ts';
+import { MAX_MEMBERS } from '../../src/audit/limits.ts';
 import { type Part, REPACKED, type Unpacked, unpackBundle } from './archive.ts';
 import { checkHistory, isSound, type Peer } from './history.ts';
 import { openRecords, type Records } from './records.ts';

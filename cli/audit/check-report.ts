@@ -7,10 +7,10 @@
  */
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { FILES, FIRST_FORMAT } from '../../events/audit/bundle.ts';
-import { reportPage } from '../../events/audit/report-page.ts';
-import { type ReportSummary, readReportSummary } from '../../events/audit/summary.ts';
-import { isOlder, supports } from '../../events/features.ts';
+import { FILES, FIRST_FORMAT } from '../../src/audit/bundle.ts';
+import { reportPage } from '../../src/audit/report-page.ts';
+import { type ReportSummary, readReportSummary } from '../../src/audit/summary.ts';
+import { isOlder, supports } from '../../src/vocabulary/features.ts';
 import { linesOf } from '../files/audit-files.ts';
 import { counted } from '../text/audit-verdict.ts';
 import { type OpenedBundle, textIn } from './bundle.ts';

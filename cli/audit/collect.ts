@@ -10,12 +10,12 @@ import {
   jsonFile,
   sealFile,
   sumsFile,
-} from '../../events/audit/bundle.ts';
-import { EXIT } from '../../events/errors.ts';
-import { isOlder } from '../../events/features.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
+} from '../../src/audit/bundle.ts';
 import { readBuild } from '../../src/version.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isOlder } from '../../src/vocabulary/features.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';

@@ -1,7 +1,8 @@
 /** `audit verify NEW --against OLD`: checks that each record of a bundle continues that of an earlier bundle. */
-import type { Position } from '../../events/brand.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
-import { utcText } from '../../events/time/moment.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import { counted } from '../text/audit-verdict.ts';
 import type { Bundle, OpenedBundle } from './bundle.ts';
 import { type Peer, withLog } from './history.ts';

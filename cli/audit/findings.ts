@@ -1,12 +1,8 @@
 /** Reads the records of a bundle for its report. The result depends on nothing else, so `audit verify` gets it again. */
-import { BUNDLE_FORMAT, type BundleIndex } from '../../events/audit/bundle.ts';
-import type { Redating } from '../../events/audit/comparison.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
 import { RECORD_END } from '../../events/log/contract.ts';
 import { lastLocal, localEvent } from '../../events/log/local-chain.ts';
-import { inSlices } from '../../events/slices.ts';
-import { isoTime, MAX_SKEW_MS } from '../../events/time/hlc.ts';
-import { CAUSES, type Period } from '../../events/time/period.ts';
 import { sourceOfLogs } from '../../projections/history/log-source.ts';
 import { usesAndPeriods } from '../../projections/history/periods.ts';
 import {
@@ -30,6 +26,11 @@ import {
 } from '../../projections/verdict/collect.ts';
 import { type Merged, type MergeResult, merge } from '../../projections/verdict/merge.ts';
 import { distance, spanOver } from '../../projections/verdict/spans.ts';
+import { BUNDLE_FORMAT, type BundleIndex } from '../../src/audit/bundle.ts';
+import type { Redating } from '../../src/audit/comparison.ts';
+import { inSlices } from '../../src/scheduling/slices.ts';
+import { isoTime, MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
+import { CAUSES, type Period } from '../../src/vocabulary/time/period.ts';
 import { type Peer, withLog } from './history.ts';
 import { asUnreadable, type MemberRecord, type Records } from './records.ts';
 

@@ -1,11 +1,11 @@
 /** Fetches the records for a bundle through one agent: each member's history, and the copies that stand in for one or add to it. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { compareWithCopy } from '../../events/audit/comparison.ts';
-import type { CopyFile } from '../../events/audit/copy-file.ts';
-import { LimitError } from '../../events/audit/limits.ts';
-import { EXIT } from '../../events/errors.ts';
-import { MAX_SKEW_MS } from '../../events/time/hlc.ts';
+import { compareWithCopy } from '../../src/audit/comparison.ts';
+import type { CopyFile } from '../../src/audit/copy-file.ts';
+import { LimitError } from '../../src/audit/limits.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';

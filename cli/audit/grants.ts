@@ -1,14 +1,15 @@
 /** The access rules and the routes that were in force in the period of a report, each with the person who decided on it. */
-import type { Opening } from '../../events/audit/summary.ts';
+
 import { reasonOf } from '../../events/explanation.ts';
-import { siteText } from '../../events/sites.ts';
-import { ruleText } from '../../events/text/access-text.ts';
 import { actorName } from '../../events/text/describe.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { createDirectory } from '../../projections/history/directory.ts';
 import { createInviters } from '../../projections/history/inviter.ts';
 import { overlapOf } from '../../projections/history/service-times.ts';
 import type { RouteTerms, Term, Terms } from '../../projections/history/terms.ts';
+import type { Opening } from '../../src/audit/summary.ts';
+import { siteText } from '../../src/vocabulary/sites.ts';
+import { ruleText } from '../../src/vocabulary/text/access-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import { lasts, type SiteIndex } from './sites.ts';
 

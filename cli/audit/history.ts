@@ -1,8 +1,9 @@
 /** Checks one member's history for a bundle, and makes it a database. */
-import { type HeaderLine, isWhole } from '../../events/audit/format.ts';
-import { type AuditReport, MOST_FAULTS } from '../../events/audit/verify.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
 import { Fold } from '../../projections/fold.ts';
+import { type HeaderLine, isWhole } from '../../src/audit/format.ts';
+import { type AuditReport, MOST_FAULTS } from '../../src/audit/verify.ts';
 import { linesOf, verifyFile } from '../files/audit-files.ts';
 
 /** The history of one member, and the faults that keep it from being used. */
@@ -54,7 +55,7 @@ export async function checkHistory(
 
 /** Makes a database beside a history. */
 export async function importHistory({ path, report }: SoundHistory) {
-  const { importExport } = await import('../../events/audit/import.ts');
+  const { importExport } = await import('../../src/audit/import.ts');
   const database = `${path}.db`;
   return { database, ...(await importExport(report.header, linesOf(path), database, true)) };
 }

@@ -1,6 +1,6 @@
 /** `--db` with an export or a bundle. Each history that a command needs is verified, and then made into a database. */
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { linesOf, verifyFile } from '../files/audit-files.ts';
 import { openBundle } from './bundle.ts';
@@ -18,7 +18,7 @@ export async function databaseOfExport(path: string, directory: string): Promise
   const report = await verifyFile(path, [], () => {});
   if (report?.header === undefined || !report.sound) throw unsound(path);
   const database = join(directory, 'arctic.db');
-  const { importExport } = await import('../../events/audit/import.ts');
+  const { importExport } = await import('../../src/audit/import.ts');
   await importExport(report.header, linesOf(path), database, false);
   return database;
 }

@@ -1,12 +1,13 @@
 /** The plaintext of a bundle's report by pair of sites. Traffic through a hub is readable if either of its two services is. */
-import type { Opening } from '../../events/audit/summary.ts';
-import { bitsOf } from '../../events/net/cidr.ts';
-import { ALL_SITES } from '../../events/sites.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+
 import { evidenceOf, overlapOf, type Stretch } from '../../projections/history/service-times.ts';
 import type { RouteTerms, Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
+import type { Opening } from '../../src/audit/summary.ts';
+import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { type Findings, joined } from './findings.ts';
 import { lasts, type SiteIndex } from './sites.ts';
 

@@ -1,8 +1,8 @@
 /** The record of each present and former member in a bundle: its own history, or else a full member's copy. */
-import { compareWithCopy, joinRedatings, type Redating, redatingOf } from '../../events/audit/comparison.ts';
-import { type CopyFile, readCopyFile } from '../../events/audit/copy-file.ts';
-import type { HeldEvents } from '../../events/audit/held-times.ts';
-import type { PeerId, Position } from '../../events/brand.ts';
+import { compareWithCopy, joinRedatings, type Redating, redatingOf } from '../../src/audit/comparison.ts';
+import { type CopyFile, readCopyFile } from '../../src/audit/copy-file.ts';
+import type { HeldEvents } from '../../src/audit/held-times.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
 import { errorCode } from '../failure.ts';
 import { linesOf } from '../files/audit-files.ts';
 import {
@@ -117,7 +117,7 @@ export async function openRecords(own: SoundHistory, files: RecordFiles) {
     const copy = path === undefined ? undefined : await readCopy(path, id);
     if (typeof copy !== 'object') return copy;
     const [{ buildCopyLog }, { openDatabase }] = await Promise.all([
-      import('../../events/audit/copy-log.ts'),
+      import('../../src/audit/copy-log.ts'),
       import('../../events/log/schema.ts'),
     ]);
     const versions: Version[] = [];

@@ -1,9 +1,23 @@
 /** The files of a bundle's report. All but `routes.csv` follow from its records. */
-import { BUNDLE_FORMAT, FILES, jsonFile } from '../../events/audit/bundle.ts';
-import { unheardText } from '../../events/audit/extent.ts';
-import { type EventBody, statedLoss } from '../../events/audit/format.ts';
-import { MARK, periodRow } from '../../events/audit/report.ts';
-import { reportPage } from '../../events/audit/report-page.ts';
+
+import type { AnyEvent } from '../../events/envelope.ts';
+import { isExplanation, reasonOf } from '../../events/explanation.ts';
+import type { LogReader } from '../../events/log/contract.ts';
+import { lossesIn } from '../../events/log/lost-events.ts';
+import { lossText } from '../../events/text/describe.ts';
+import { narrate, tellEvent } from '../../events/text/narration.ts';
+import { happenedAt } from '../../events/time/event-time.ts';
+import { annotatorOf } from '../../projections/history/annotator.ts';
+import { createChanges } from '../../projections/history/change.ts';
+import { directoryOf } from '../../projections/history/directory.ts';
+import { foldAt } from '../../projections/history/past.ts';
+import { storyOf } from '../../projections/verdict/merge.ts';
+import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
+import { BUNDLE_FORMAT, FILES, jsonFile } from '../../src/audit/bundle.ts';
+import { unheardText } from '../../src/audit/extent.ts';
+import { type EventBody, statedLoss } from '../../src/audit/format.ts';
+import { MARK, periodRow } from '../../src/audit/report.ts';
+import { reportPage } from '../../src/audit/report-page.ts';
 import {
   cellsOf,
   eventRow,
@@ -13,28 +27,15 @@ import {
   type Row,
   spreadsheetRow,
   wordsOf,
-} from '../../events/audit/report-rows.ts';
-import type { ReportSummary } from '../../events/audit/summary.ts';
-import { touches } from '../../events/audit/wholeness.ts';
-import type { Position } from '../../events/brand.ts';
-import type { AnyEvent } from '../../events/envelope.ts';
-import { isExplanation, reasonOf } from '../../events/explanation.ts';
-import type { LogReader } from '../../events/log/contract.ts';
-import { lossesIn } from '../../events/log/lost-events.ts';
-import { choiceSuffix } from '../../events/net/route-choice.ts';
-import { isAgentEnd } from '../../events/problems.ts';
-import { siteText } from '../../events/sites.ts';
-import { lossText } from '../../events/text/describe.ts';
-import { narrate, tellEvent } from '../../events/text/narration.ts';
-import { happenedAt } from '../../events/time/event-time.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { utcText } from '../../events/time/moment.ts';
-import { annotatorOf } from '../../projections/history/annotator.ts';
-import { createChanges } from '../../projections/history/change.ts';
-import { directoryOf } from '../../projections/history/directory.ts';
-import { foldAt } from '../../projections/history/past.ts';
-import { storyOf } from '../../projections/verdict/merge.ts';
-import { fateLines, headlineOf } from '../../projections/verdict/story-text.ts';
+} from '../../src/audit/report-rows.ts';
+import type { ReportSummary } from '../../src/audit/summary.ts';
+import { touches } from '../../src/audit/wholeness.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { isAgentEnd } from '../../src/vocabulary/problems.ts';
+import { siteText } from '../../src/vocabulary/sites.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';
 import { counted } from '../text/audit-verdict.ts';
 import type { Findings, MemberFindings, ReportPeriod as Period } from './findings.ts';

@@ -1,13 +1,14 @@
 /** The sites of a bundle's report, and their availability. A host without a site is a site of its own. */
-import { percentText } from '../../events/audit/report-opening.ts';
-import { spreadsheetRow } from '../../events/audit/report-rows.ts';
-import type { Opening } from '../../events/audit/summary.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+
 import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
 import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
+import { percentText } from '../../src/audit/report-opening.ts';
+import { spreadsheetRow } from '../../src/audit/report-rows.ts';
+import type { Opening } from '../../src/audit/summary.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Findings } from './findings.ts';
 
 /** A gateway is a member for up to this long before it gets its site, or after it has lost that. It is no site of its own meanwhile. */

@@ -1,7 +1,5 @@
 /** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
-import { spreadsheetRow } from '../../events/audit/report-rows.ts';
-import type { Opening, ReportSummary } from '../../events/audit/summary.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+
 import {
   evidenceOf,
   plaintextTimes,
@@ -13,6 +11,9 @@ import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
 import { fateLines } from '../../projections/verdict/story-text.ts';
 import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
+import { spreadsheetRow } from '../../src/audit/report-rows.ts';
+import type { Opening, ReportSummary } from '../../src/audit/summary.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import { grantsOf } from './grants.ts';
 import { readableOf } from './readable.ts';

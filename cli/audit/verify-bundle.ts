@@ -1,13 +1,13 @@
 /** `audit verify` for a bundle. */
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import type { BundleMember } from '../../events/audit/bundle.ts';
-import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../events/audit/wholeness.ts';
-import { EXIT } from '../../events/errors.ts';
 import { lossText } from '../../events/text/describe.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { utcText } from '../../events/time/moment.ts';
+import type { BundleMember } from '../../src/audit/bundle.ts';
+import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../src/audit/wholeness.ts';
 import { readBuild } from '../../src/version.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Context } from '../context.ts';
 import { inTemporaryDirectory } from '../files/temporary.ts';
 import { withProgress } from '../output/progress.ts';

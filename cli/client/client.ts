@@ -1,5 +1,5 @@
-import type { Clock } from '../../events/clock.ts';
-import type { ErrorDetail } from '../../events/errors.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import type { ErrorDetail } from '../../src/vocabulary/errors.ts';
 import type { AnswerTo, ItemOf } from '../answers.ts';
 import type { Cache } from '../config/cache.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';

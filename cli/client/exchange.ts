@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import { connectionFailure, errorCode, type Failure } from '../failure.ts';
 import { startProgress } from '../output/progress.ts';
 import type { Terminal } from '../output/terminal.ts';

@@ -1,7 +1,7 @@
 /** The certificates that this user knows: pins, those that a trusted member reports, and those that a known member has signed. */
 
-import type { PeerId } from '../../events/brand.ts';
 import { isMadeOfKey } from '../../events/proof/peer-id.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { Peer } from '../answers.ts';
 import { cachePath, openCache } from '../config/cache.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';

@@ -1,6 +1,6 @@
 /** With `--db`, requests go to the API's own handlers in this process, so a file and an agent answer alike. */
-import type { Clock } from '../../events/clock.ts';
-import { utcText } from '../../events/time/moment.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { MemberDatabases } from '../audit/offline.ts';
 import { startProgress } from '../output/progress.ts';
 import { printable, type Terminal } from '../output/terminal.ts';

@@ -1,6 +1,6 @@
 /** The reason of a change, from the command line to the agent. */
 import { checkReason } from '../../events/explanation.ts';
-import { FEATURES, supports } from '../../events/features.ts';
+import { FEATURES, supports } from '../../src/vocabulary/features.ts';
 import { usageFailure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
 

@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
-import { didYouMean } from '../../events/text/suggest.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { didYouMean } from '../../src/vocabulary/text/suggest.ts';
 import type { Config } from '../config/config.ts';
 import type { Context } from '../context.ts';
 import { Failure, Refusal } from '../failure.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../events/clock.ts';
-import { EXIT } from '../../events/errors.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { MemberDatabases } from '../audit/offline.ts';
 import { cachePath, openCache } from '../config/cache.ts';
 import type { Config } from '../config/config.ts';

@@ -1,5 +1,5 @@
-import { hasValidAddress } from '../../events/net/address.ts';
-import { secured } from '../../events/net/endpoint.ts';
+import { hasValidAddress } from '../../src/vocabulary/net/address.ts';
+import { secured } from '../../src/vocabulary/net/endpoint.ts';
 import type { Config, ConfigCluster } from '../config/config.ts';
 import { usageFailure } from '../failure.ts';
 import { isThisHost } from './this-host.ts';

@@ -1,7 +1,7 @@
-import type { AccessAction } from '../../events/access.ts';
-import { EXIT } from '../../events/errors.ts';
-import { choiceText } from '../../events/net/route-choice.ts';
-import { endText, namedRuleText } from '../../events/text/access-text.ts';
+import type { AccessAction } from '../../src/vocabulary/access.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { choiceText } from '../../src/vocabulary/net/route-choice.ts';
+import { endText, namedRuleText } from '../../src/vocabulary/text/access-text.ts';
 import { type AccessRule, requireAccessRules } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import { readReason } from '../client/reason.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
 import { brokenInstallation, damagedFile, loadFault } from '../../src/installation.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { type AgentSettings, readAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
-import { type AuditFilter, isWhole } from '../../events/audit/format.ts';
-import { checkReport } from '../../events/audit/report-check.ts';
-import { boundMs } from '../../events/audit/selection.ts';
-import { checkSeries, type Part } from '../../events/audit/series.ts';
-import { MOST_FAULTS } from '../../events/audit/verify.ts';
-import { judgeWitnesses, lossFaults, touches, type WitnessDemand } from '../../events/audit/wholeness.ts';
-import { EXIT } from '../../events/errors.ts';
+import { type AuditFilter, isWhole } from '../../src/audit/format.ts';
+import { checkReport } from '../../src/audit/report-check.ts';
+import { boundMs } from '../../src/audit/selection.ts';
+import { checkSeries, type Part } from '../../src/audit/series.ts';
+import { MOST_FAULTS } from '../../src/audit/verify.ts';
+import { judgeWitnesses, lossFaults, touches, type WitnessDemand } from '../../src/audit/wholeness.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isBundle } from '../audit/archive.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';

@@ -1,16 +1,16 @@
 import { once } from 'node:events';
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, statSync, writeSync } from 'node:fs';
-import type { AuditOptions } from '../../events/audit/contract.ts';
-import { createCsvRows } from '../../events/audit/csv.ts';
-import { type ChainEnd, type Extent, filterWords, splitLink } from '../../events/audit/format.ts';
-import { parseLine } from '../../events/audit/line.ts';
-import { readReport } from '../../events/audit/report-reader.ts';
-import { REPORT_HEAD } from '../../events/audit/report-rows.ts';
-import { readSummary, SUMMARY_TYPE } from '../../events/audit/report-summary.ts';
-import { containsLicense } from '../../events/audit/selection.ts';
-import { continuationOf, expectSameCluster, sameSubset } from '../../events/audit/series.ts';
-import { EXIT } from '../../events/errors.ts';
-import { isPosition } from '../../events/time/moment.ts';
+import type { AuditOptions } from '../../src/audit/contract.ts';
+import { createCsvRows } from '../../src/audit/csv.ts';
+import { type ChainEnd, type Extent, filterWords, splitLink } from '../../src/audit/format.ts';
+import { parseLine } from '../../src/audit/line.ts';
+import { readReport } from '../../src/audit/report-reader.ts';
+import { REPORT_HEAD } from '../../src/audit/report-rows.ts';
+import { readSummary, SUMMARY_TYPE } from '../../src/audit/report-summary.ts';
+import { containsLicense } from '../../src/audit/selection.ts';
+import { continuationOf, expectSameCluster, sameSubset } from '../../src/audit/series.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure, Refusal, systemReason, usageFailure } from '../failure.ts';
@@ -95,7 +95,7 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
     { annotatorOf },
   ] = await Promise.all([
     import('../../events/log/log.ts'),
-    import('../../events/audit/export.ts'),
+    import('../../src/audit/export.ts'),
     import('../../events/wanted-types.ts'),
     import('../../projections/history/change.ts'),
     import('../../projections/history/directory.ts'),

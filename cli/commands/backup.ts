@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { requireAgentSettings } from '../config/agent-settings.ts';
 import { makeBackup } from '../files/backup-archive.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
-import { authorityOf } from '../../events/net/endpoint.ts';
 import { parseLicense } from '../../src/identity/license.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { authorityOf } from '../../src/vocabulary/net/endpoint.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';

@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { show, showTime, textOf } from '../fields.ts';

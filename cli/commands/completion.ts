@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 
 export const completion: Run = async (context, input) => {

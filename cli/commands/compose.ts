@@ -1,6 +1,6 @@
 import { existsSync, linkSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { createSource } from '../compose/diagnostic.ts';
 import { parseFile } from '../compose/document.ts';

@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
-import { didYouMean } from '../../events/text/suggest.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { didYouMean } from '../../src/vocabulary/text/suggest.ts';
 import { maskValue } from '../client/masking.ts';
 import { currentCluster } from '../client/target.ts';
 import type { Run } from '../command.ts';

@@ -1,6 +1,6 @@
-import { EXIT } from '../../events/errors.ts';
-import { isUnknownOperation } from '../../events/reasons/older.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';

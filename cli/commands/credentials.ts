@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { credentialId, peerNames } from '../client/resolve.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';

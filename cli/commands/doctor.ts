@@ -1,11 +1,11 @@
-import { EXIT } from '../../events/errors.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { asRoot, remedyText } from '../../events/remedy.ts';
 import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
 import { certificateFacts } from '../../src/health/certificate.ts';
 import type { Facts, KernelFacts } from '../../src/health/facts.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
 import { installationKind, repairAdvice } from '../../src/installation.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
+import { asRoot, remedyText } from '../../src/vocabulary/remedy.ts';
 import type { Client } from '../client/client.ts';
 import { currentCluster } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { amountText, flowText, HEADLINES } from '../../events/text/deviation-text.ts';
-import { programText, repairText } from '../../events/text/repair-text.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
-import { lengthText } from '../../events/time/period.ts';
 import type { DriftOfAll } from '../../src/api/schemas/members.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { amountText, flowText, HEADLINES } from '../../src/vocabulary/text/deviation-text.ts';
+import { programText, repairText } from '../../src/vocabulary/text/repair-text.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
+import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { containsLicense } from '../../events/audit/selection.ts';
-import { EXIT } from '../../events/errors.ts';
-import type { LateChanges } from '../../events/text/late-text.ts';
 import { FLAPPING } from '../../events/time/flapping.ts';
+import { containsLicense } from '../../src/audit/selection.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { allNames, peerId } from '../client/resolve.ts';

@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerNames, serviceId } from '../client/resolve.ts';

@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { Failure } from '../failure.ts';
 import { show } from '../fields.ts';

@@ -1,7 +1,7 @@
-import { EXIT } from '../../events/errors.ts';
-import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';

@@ -1,6 +1,6 @@
-import { EXIT } from '../../events/errors.ts';
-import { reachText } from '../../events/text/role-text.ts';
-import { durationOf } from '../../events/time/moment.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { reachText } from '../../src/vocabulary/text/role-text.ts';
+import { durationOf } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';

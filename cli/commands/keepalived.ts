@@ -1,10 +1,11 @@
 /** Prints keepalived.conf for the gateways of a site. */
-import { EXIT } from '../../events/errors.ts';
-import { FEATURES, supports } from '../../events/features.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { canonicalIp } from '../../events/net/uplinks.ts';
+
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { FEATURES, supports } from '../../src/vocabulary/features.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import { pick } from '../client/resolve.ts';
 import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';

@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Random } from '../../events/clock.ts';
-import { EXIT } from '../../events/errors.ts';
-import { createIds } from '../../events/ids.ts';
-import { calendarSpan, durationOf } from '../../events/time/moment.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot } from '../../src/identity/trust-roots.ts';
+import type { Random } from '../../src/vocabulary/clock.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
+import { calendarSpan, durationOf } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
 import { exposure } from '../config/config-file.ts';
 import { errorCode, Failure, systemReason, usageFailure } from '../failure.ts';

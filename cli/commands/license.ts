@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { License } from '../answers.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { meetAgent } from '../client/stranger.ts';

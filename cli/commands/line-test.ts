@@ -1,8 +1,8 @@
 import { callLossText } from '../../events/call-loss.ts';
-import { EXIT } from '../../events/errors.ts';
 import { BOUNDS, DIRECTIONS, figureText, type Transfer, WAYS } from '../../events/line-test.ts';
-import { remedyText } from '../../events/remedy.ts';
 import { missingWayBack } from '../../src/health/conditions/kept-sources.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { remedyText } from '../../src/vocabulary/remedy.ts';
 import type { Client } from '../client/client.ts';
 import { serviceId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
 import type { Verification } from '../../events/proof/verification.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import { withProgress } from '../output/progress.ts';

@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
-import { secured } from '../../events/net/endpoint.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { secured } from '../../src/vocabulary/net/endpoint.ts';
 import type { Client } from '../client/client.ts';
 import { meetAgent, type Stranger } from '../client/stranger.ts';
 import { clusterOfIdentity, normaliseUrl, protectedUrl } from '../client/target.ts';

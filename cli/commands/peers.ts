@@ -1,11 +1,11 @@
-import { EXIT } from '../../events/errors.ts';
-import { isOlder } from '../../events/features.ts';
-import { ADDRESS_FORM, formatAddress } from '../../events/net/address.ts';
-import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
-import { roleText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isOlder } from '../../src/vocabulary/features.ts';
+import { ADDRESS_FORM, formatAddress } from '../../src/vocabulary/net/address.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import { roleText } from '../../src/vocabulary/text/role-text.ts';
 import type { Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

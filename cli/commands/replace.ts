@@ -1,9 +1,10 @@
 /** `peers replace`, and the same step after `peers add`. */
-import { EXIT } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
-import { likenessOf } from '../../events/succession.ts';
-import { roleText } from '../../events/text/role-text.ts';
+
 import { uplinksText } from '../../events/text/uplink-text.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { likenessOf } from '../../src/vocabulary/succession.ts';
+import { roleText } from '../../src/vocabulary/text/role-text.ts';
 import type { Answer, Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

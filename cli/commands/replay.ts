@@ -1,9 +1,9 @@
-import { EXIT } from '../../events/errors.ts';
 import { printable } from '../../events/text/describe.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import type { Directory } from '../../projections/history/directory.ts';
 import { DESIRED_NAMES, type ProjectionName } from '../../projections/projection-names.ts';
 import type { verifyFolds } from '../../projections/verify-log.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -63,7 +63,7 @@ async function fileSource(context: Context, path: string): Promise<Source> {
   const [{ openLogReader }, { momentOf }, { differenceAt, stateAt }, { directoryOf }, { verifyFolds }] =
     await Promise.all([
       import('../../events/log/log.ts'),
-      import('../../events/time/moment.ts'),
+      import('../../src/vocabulary/time/moment.ts'),
       import('../../projections/history/replay-question.ts'),
       import('../../projections/history/directory.ts'),
       import('../../projections/verify-log.ts'),

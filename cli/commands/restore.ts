@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { isAbsolute, join, resolve } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
 import { isInContainer } from '../../src/health/volume.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';

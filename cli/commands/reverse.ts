@@ -1,8 +1,8 @@
-import { EXIT } from '../../events/errors.ts';
-import { isCidr } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import { clientNetworks } from '../../projections/desired/segments.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isCidr } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import type { BriefService, Peer } from '../answers.ts';
 import type { CallOptions, Client } from '../client/client.ts';
 import { peerNames, serviceId } from '../client/resolve.ts';

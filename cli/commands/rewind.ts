@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
 import { droppedText, printable } from '../../events/text/describe.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { AnswerTo } from '../answers.ts';
 import type { Run } from '../command.ts';
 import { Failure, Refusal } from '../failure.ts';

@@ -1,13 +1,13 @@
-import { EXIT } from '../../events/errors.ts';
-import { checkNetwork } from '../../events/net/cidr.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { checkNetwork } from '../../src/vocabulary/net/cidr.ts';
 import {
   CHOICE_FIELDS,
   choiceSuffix,
   destinationOf,
   isNarrowed,
   isWithin,
-} from '../../events/net/route-choice.ts';
-import { addedTexts, DEFAULT_PRIORITY, ROUTE_SETTINGS } from '../../events/route-settings.ts';
+} from '../../src/vocabulary/net/route-choice.ts';
+import { addedTexts, DEFAULT_PRIORITY, ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { Route } from '../answers.ts';
 import { serviceId } from '../client/resolve.ts';
 import { requireSites } from '../client/site-support.ts';

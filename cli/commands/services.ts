@@ -1,6 +1,6 @@
-import { EXIT } from '../../events/errors.ts';
 import { paceText } from '../../events/text/throughput.ts';
 import { statusText } from '../../projections/verdict/words.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { BriefService, Service } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

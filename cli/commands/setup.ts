@@ -1,7 +1,7 @@
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
-import { utcText } from '../../events/time/moment.ts';
 import { SETTING_NAMES } from '../../src/settings.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';

@@ -1,6 +1,6 @@
 /** Links two branches directly, and tells whether their traffic really leaves the hub. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { pick } from '../client/resolve.ts';

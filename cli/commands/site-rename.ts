@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { pick } from '../client/resolve.ts';
 import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';

@@ -1,8 +1,8 @@
-import { EXIT } from '../../events/errors.ts';
-import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../events/site-settings.ts';
-import { itemsOf } from '../../events/text/list.ts';
 import { linkedWith } from '../../projections/sites/layout.ts';
 import type { SiteLayout } from '../../projections/views.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import { itemsOf } from '../../src/vocabulary/text/list.ts';
 import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';

@@ -1,10 +1,10 @@
 /** `arctic status --at`: the incidents of a past time, from the problems that the hosts recorded. */
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
 import { collect, type Outline } from '../../projections/verdict/collect.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';

@@ -1,6 +1,4 @@
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
 import { siteStates } from '../../projections/verdict/site-states.ts';
@@ -8,6 +6,8 @@ import { withJoinedOutages } from '../../projections/verdict/site-text.ts';
 import type { Incident } from '../../projections/verdict/story.ts';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Status } from '../../src/api/schemas/questions.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { BriefService, Immutable } from '../answers.ts';
 import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';

@@ -1,13 +1,13 @@
 /** `arctic history` without an argument: the timeline of the cluster. */
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
 import { REQUEST_MS } from '../../projections/history/site-changes.ts';
 import { collect, type Query } from '../../projections/verdict/collect.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import { timelineOf } from '../../projections/verdict/timeline.ts';
 import type { ClusterTimeline } from '../../src/api/schemas/past.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { requireSites } from '../client/site-support.ts';

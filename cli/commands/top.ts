@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { utcText } from '../../events/time/moment.ts';
 import type { TrafficByClient } from '../../src/api/schemas/members.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerNames, serviceId } from '../client/resolve.ts';

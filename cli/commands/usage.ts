@@ -1,7 +1,7 @@
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
 import type { SiteList } from '../../projections/verdict/roster.ts';
 import type { UsageOfAll } from '../../src/api/schemas/members.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, peerNames, serviceId } from '../client/resolve.ts';

@@ -1,6 +1,6 @@
-import { EXIT } from '../../events/errors.ts';
 import { damagedFile } from '../../src/installation.ts';
 import { readBuild } from '../../src/version.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
 
 /** Null where SQLite's binary is missing, as in an installation of the command line alone. */

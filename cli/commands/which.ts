@@ -1,11 +1,11 @@
-import { EXIT } from '../../events/errors.ts';
-import { choiceSuffix, isExcepted } from '../../events/net/route-choice.ts';
-import { denialText } from '../../events/text/access-text.ts';
-import { FATES, gravest, isPartial, lapseText } from '../../events/time/period.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { choiceSuffix, isExcepted } from '../../src/vocabulary/net/route-choice.ts';
+import { denialText } from '../../src/vocabulary/text/access-text.ts';
+import { FATES, gravest, isPartial, lapseText } from '../../src/vocabulary/time/period.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { connectedSites } from '../client/site-support.ts';

@@ -1,7 +1,7 @@
 import { basename } from 'node:path';
-import { systemRandom } from '../../events/clock.ts';
-import { EXIT } from '../../events/errors.ts';
-import { createIds, newCorrelationId } from '../../events/ids.ts';
+import { systemRandom } from '../../src/vocabulary/clock.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { createIds, newCorrelationId } from '../../src/vocabulary/ids.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';

@@ -1,9 +1,9 @@
 /** Finds the earlier changes that a plan would undo. */
 
-import { type AccessTerms, termsKey } from '../../events/access.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { type AnyChoice, choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import { type AccessTerms, termsKey } from '../../src/vocabulary/access.ts';
+import { type AnyChoice, choiceSuffix, choiceText } from '../../src/vocabulary/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { ListedEvent } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Refusal } from '../failure.ts';

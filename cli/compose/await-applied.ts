@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clock } from '../../events/clock.ts';
-import { EXIT } from '../../events/errors.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer, ItemOf, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';

@@ -1,6 +1,6 @@
 /** The checks that the peers, sites and services of a file share. */
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
-import { checkNetwork } from '../../events/net/cidr.ts';
+import { checkNetwork } from '../../src/vocabulary/net/cidr.ts';
 import type { Range } from './diagnostic.ts';
 import type { Placed } from './reader.ts';
 

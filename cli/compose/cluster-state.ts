@@ -1,10 +1,10 @@
-import type { Cidr } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
-import { mapPeers, type SettingField } from '../../events/service-settings.ts';
-import { changedIn } from '../../events/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import type { BlockedNetwork, SiteLayout } from '../../projections/views.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
+import { mapPeers, type SettingField } from '../../src/vocabulary/service-settings.ts';
+import { changedIn } from '../../src/vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { RuleState } from './access/spec.ts';

@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { AnswerTo } from '../answers.ts';
 import { type Answer, type Exchange, Unreachable } from '../client/exchange.ts';
 import { protectedUrl } from '../client/target.ts';

@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { clusterOfIdentity, currentCluster, peerOf } from '../client/target.ts';

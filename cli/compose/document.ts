@@ -1,8 +1,8 @@
-import { parseAddress } from '../../events/net/address.ts';
-import { PEER_SETTINGS, type PeerSettings } from '../../events/peer-settings.ts';
-import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
-import type { Description, Row } from '../../events/setting.ts';
-import type { BranchReach } from '../../events/sites.ts';
+import { parseAddress } from '../../src/vocabulary/net/address.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
+import type { Description, Row } from '../../src/vocabulary/setting.ts';
+import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import type { ParsedRule } from './access/rules.ts';
 import { RULE_KEYS } from './access/spec.ts';
 import type { Fault, Range, Source } from './diagnostic.ts';

@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
 import { readBounded } from '../files/bounded-read.ts';

@@ -1,9 +1,9 @@
-import type { Clock } from '../../events/clock.ts';
-import { EXIT } from '../../events/errors.ts';
-import { ADDED_PEER_SETTINGS } from '../../events/peer-settings.ts';
-import { mapPeers } from '../../events/service-settings.ts';
-import { changedIn, isDefault, settingsIn } from '../../events/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { ADDED_PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
+import { mapPeers } from '../../src/vocabulary/service-settings.ts';
+import { changedIn, isDefault, settingsIn } from '../../src/vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import type { Client } from '../client/client.ts';
 import { knowsSites } from '../client/site-support.ts';
 import { Failure, Refusal } from '../failure.ts';

@@ -1,15 +1,15 @@
 /** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join, and older agents. */
 
-import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
-import { choiceOf } from '../../events/net/route-choice.ts';
-import { addedOfRoute } from '../../events/route-settings.ts';
-import { atOnce } from '../../events/slices.ts';
 import { stillProtected, withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
 import { blockedAfter } from '../../projections/sites/blocked.ts';
 import { isForInternet } from '../../projections/sites/internet.ts';
 import type { SitesView } from '../../projections/views.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
+import { choiceOf } from '../../src/vocabulary/net/route-choice.ts';
+import { addedOfRoute } from '../../src/vocabulary/route-settings.ts';
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
 import { hasSite } from '../text/route-sides.ts';

@@ -1,8 +1,8 @@
-import { choiceSuffix, choiceText } from '../../events/net/route-choice.ts';
-import { PEER_SETTINGS } from '../../events/peer-settings.ts';
-import { ADDED_ROUTE_SETTINGS, addedTexts } from '../../events/route-settings.ts';
-import { isDefault, settingsIn } from '../../events/setting.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { choiceSuffix, choiceText } from '../../src/vocabulary/net/route-choice.ts';
+import { PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, addedTexts } from '../../src/vocabulary/route-settings.ts';
+import { isDefault, settingsIn } from '../../src/vocabulary/setting.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import { effectText } from '../effect/text.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';

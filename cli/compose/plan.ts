@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Effect } from '../../events/effect.ts';
-import { EXIT } from '../../events/errors.ts';
-import { hasIpv6Twin, ipv6Twins } from '../../events/net/ipv6-twin.ts';
-import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
-import { PEER_SETTINGS, type PeerField } from '../../events/peer-settings.ts';
-import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../events/route-settings.ts';
+import type { Effect } from '../../src/vocabulary/effect.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { hasIpv6Twin, ipv6Twins } from '../../src/vocabulary/net/ipv6-twin.ts';
+import { choiceText, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, addedOfRoute } from '../../src/vocabulary/route-settings.ts';
 import { Failure } from '../failure.ts';
 import { hasSite } from '../text/route-sides.ts';
 import { type AccessChange, type AccessRequest, type PlannedRule, planAccess } from './access/plan.ts';

@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
-import { FEATURES } from '../../events/features.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { FEATURES } from '../../src/vocabulary/features.ts';
 import type { License } from '../answers.ts';
 import { requireAccessRules } from '../client/access-support.ts';
 import { createExchange } from '../client/exchange.ts';

@@ -1,5 +1,5 @@
 import { type Alias, isAlias, isMap, isPair, isScalar, isSeq, type Node } from 'yaml';
-import { didYouMean, nearest } from '../../events/text/suggest.ts';
+import { didYouMean, nearest } from '../../src/vocabulary/text/suggest.ts';
 import type { Fault, Range } from './diagnostic.ts';
 import { interpolate, type Variables } from './interpolation.ts';
 

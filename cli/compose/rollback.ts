@@ -1,8 +1,8 @@
-import { EXIT } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
-import type { LateChanges } from '../../events/text/late-text.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { isPosition } from '../../events/time/moment.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Replayed } from '../answers.ts';
 import { knowsAccessRules, requireAccessRules } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { type Failure, toFailure } from '../failure.ts';

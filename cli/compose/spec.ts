@@ -1,7 +1,8 @@
-import type { Cidr } from '../../events/brand.ts';
-import { type Choice, choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
-import type { PeerSettings } from '../../events/peer-settings.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
+import type { RuleSettings } from '../../src/commands/access/terms.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import { type Choice, choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import type { PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../src/vocabulary/route-settings.ts';
 import {
   mapPeers,
   peersIn,
@@ -9,11 +10,10 @@ import {
   type SettingField,
   type SettingTable,
   type SettingValue,
-} from '../../events/service-settings.ts';
-import { rowsOf, settingsIn } from '../../events/setting.ts';
-import { type AddedSiteSettings, SITE_SETTINGS } from '../../events/site-settings.ts';
-import type { BranchReach } from '../../events/sites.ts';
-import type { RuleSettings } from '../../src/commands/access/terms.ts';
+} from '../../src/vocabulary/service-settings.ts';
+import { rowsOf, settingsIn } from '../../src/vocabulary/setting.ts';
+import { type AddedSiteSettings, SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { sideText } from '../text/route-sides.ts';
 
 /** What a compose file says, in canonical form: defaults filled in, CIDRs as the agents write them. */

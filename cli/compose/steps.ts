@@ -1,8 +1,8 @@
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { type Choice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
-import type { PeerSettings } from '../../events/peer-settings.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../events/route-settings.ts';
-import { settingsIn } from '../../events/setting.ts';
+import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
+import { type Choice, choiceOf, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import type { PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../src/vocabulary/route-settings.ts';
+import { settingsIn } from '../../src/vocabulary/setting.ts';
 import { type AccessStep, accessSteps } from './access/steps.ts';
 import type { Plan } from './plan.ts';
 import { type SiteStep, siteSteps } from './sites/steps.ts';

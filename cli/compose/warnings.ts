@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
-import { ArcticError, EXIT } from '../../events/errors.ts';
 import { readSettings, SETTING_NAMES, type Settings } from '../../src/settings.ts';
+import { ArcticError, EXIT } from '../../src/vocabulary/errors.ts';
 import { errorCode, Failure, systemReason } from '../failure.ts';
 import { systemdVersion } from '../setup/systemd.ts';
 import { environmentFileOfUnit } from '../setup/unit.ts';

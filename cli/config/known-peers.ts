@@ -1,4 +1,4 @@
-import { secured } from '../../events/net/endpoint.ts';
+import { secured } from '../../src/vocabulary/net/endpoint.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { rememberCertificates } from '../client/known-certificates.ts';

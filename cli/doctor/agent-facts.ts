@@ -1,7 +1,3 @@
-import { splitAddress } from '../../events/net/address.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { readPeerReason } from '../../events/reasons/older.ts';
-import { stepsOf } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
@@ -13,6 +9,10 @@ import { ownRoleOf } from '../../src/health/advice.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import { gatewayFacts } from '../../src/health/gateways.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
+import { readPeerReason } from '../../src/vocabulary/reasons/older.ts';
+import { stepsOf } from '../../src/vocabulary/remedy.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

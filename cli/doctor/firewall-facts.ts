@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
-import { isNarrowed } from '../../events/net/route-choice.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Facts } from '../../src/health/facts.ts';
+import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import type { Client } from '../client/client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';

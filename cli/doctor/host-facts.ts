@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArcticError } from '../../events/errors.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 import { errorCode } from '../failure.ts';
 import { obstacleToUser } from '../setup/account.ts';
@@ -105,7 +105,7 @@ export async function databaseFacts(
   const common = { path, keyPath, key } as const;
   if (!existsSync(path)) return { ...common, exists: false, fault: undefined, newestEvent: undefined };
   const { openLogReader } = await import('../../events/log/log.ts');
-  const { timeOf } = await import('../../events/time/hlc.ts');
+  const { timeOf } = await import('../../src/vocabulary/time/hlc.ts');
   try {
     const log = openLogReader({ path, verify: full ? 'full' : 'tail' });
     try {

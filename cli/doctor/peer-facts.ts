@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP } from 'node:net';
-import type { PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { PeerFacts } from '../../src/health/facts.ts';
+import type { PeerReasonCode } from '../../src/vocabulary/reasons/peer.ts';
 import { createExchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { errorCode } from '../failure.ts';

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
-import { splitAddress } from '../../events/net/address.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import type { Facts, ServiceFacts } from '../../src/health/facts.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import type { Client } from '../client/client.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';

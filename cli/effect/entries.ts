@@ -1,6 +1,7 @@
 /** The parts of an effect that only each entry knows: its own networks, and the use of its routes. Neither fails a command. */
-import type { Effect, Named, RouteUsage } from '../../events/effect.ts';
+
 import type { Networks } from '../../projections/effect/effect.ts';
+import type { Effect, Named, RouteUsage } from '../../src/vocabulary/effect.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { askMembers, membersAmong, type Reply } from '../members/members.ts';

@@ -1,7 +1,8 @@
 /** Asks the agent what a command would do to traffic, before the command is sent. */
-import { dryRunPath, MAX_NETWORKS_LENGTH, networksText } from '../../events/dry-run.ts';
-import { EXIT } from '../../events/errors.ts';
+
 import type { Networks } from '../../projections/effect/effect.ts';
+import { dryRunPath, MAX_NETWORKS_LENGTH, networksText } from '../../src/vocabulary/dry-run.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { DryRun } from '../answers.ts';
 import type { CallOptions, Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';

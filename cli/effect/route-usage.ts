@@ -1,8 +1,8 @@
 /** `routes list --usage` and `--unused`. */
 
 import type { Static } from 'typebox';
-import { durationOf } from '../../events/time/moment.ts';
 import type { RouteWithUsage } from '../../src/api/schemas/effect.ts';
+import { durationOf } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable, Route, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';

@@ -7,9 +7,9 @@ import {
   exposes,
   type FateChange,
   type RouteUsage,
-} from '../../events/effect.ts';
-import { PROTECTED_ID } from '../../events/sites.ts';
-import { EFFECT_WORDS, fateText, restLines, subjectText } from '../../events/text/effect-text.ts';
+} from '../../src/vocabulary/effect.ts';
+import { PROTECTED_ID } from '../../src/vocabulary/sites.ts';
+import { EFFECT_WORDS, fateText, restLines, subjectText } from '../../src/vocabulary/text/effect-text.ts';
 import type { Style } from '../output/style.ts';
 import { printable } from '../output/terminal.ts';
 import { sizeText } from '../text/figures.ts';

@@ -1,12 +1,12 @@
 /** Reads and verifies the files of `audit export`. */
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { type ReadRow, readReport } from '../../events/audit/report-reader.ts';
-import { readSummary, SUMMARY_TYPE } from '../../events/audit/report-summary.ts';
-import type { Part } from '../../events/audit/series.ts';
-import { type AuditReport, createAuditVerifier } from '../../events/audit/verify.ts';
-import { EXIT } from '../../events/errors.ts';
 import { createChanges } from '../../projections/history/change.ts';
+import { type ReadRow, readReport } from '../../src/audit/report-reader.ts';
+import { readSummary, SUMMARY_TYPE } from '../../src/audit/report-summary.ts';
+import type { Part } from '../../src/audit/series.ts';
+import { type AuditReport, createAuditVerifier } from '../../src/audit/verify.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';
 import { mebibytes, type Report } from '../output/progress.ts';
 import { type Lines, readLines } from './line-reader.ts';

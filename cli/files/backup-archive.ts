@@ -20,10 +20,10 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
-import { EXIT } from '../../events/errors.ts';
 import { accountBehind, accountOver, asOwner } from '../../events/log/owner.ts';
 import { ownCertificatePaths } from '../../src/identity/own-certificate.ts';
 import type { TlsFiles } from '../../src/settings.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { errorCode, Failure, systemReason } from '../failure.ts';
 import { isRow } from '../fields.ts';
 import { percent, type Report } from '../output/progress.ts';

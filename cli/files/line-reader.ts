@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { LineFlaw } from '../../events/audit/rows.ts';
+import type { LineFlaw } from '../../src/audit/rows.ts';
 
 /** Past this a line is not one we write; it bounds what a hostile file can make us hold. */
 const LONGEST_LINE = 64 * 1024 * 1024;

@@ -1,10 +1,10 @@
 /** The part of `arctic restore` that opens the event log of the backup. */
 import { lookup } from 'node:dns/promises';
-import { type Clock, systemRandom } from '../../events/clock.ts';
-import { createIds, newCorrelationId } from '../../events/ids.ts';
-import { formatAddress, parseAddress } from '../../events/net/address.ts';
 import { Fold } from '../../projections/fold.ts';
 import type { Identity } from '../../src/identity/contract.ts';
+import { type Clock, systemRandom } from '../../src/vocabulary/clock.ts';
+import { createIds, newCorrelationId } from '../../src/vocabulary/ids.ts';
+import { formatAddress, parseAddress } from '../../src/vocabulary/net/address.ts';
 import { isThisHost } from '../client/this-host.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 

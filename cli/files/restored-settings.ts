@@ -2,10 +2,10 @@
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { basename, join } from 'node:path';
-import { ArcticError } from '../../events/errors.ts';
-import { formatAddress } from '../../events/net/address.ts';
 import { ensureCertificate, ownCertificatePaths } from '../../src/identity/own-certificate.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
+import { formatAddress } from '../../src/vocabulary/net/address.ts';
 import { isThisHost } from '../client/this-host.ts';
 import type { AgentSettings } from '../config/agent-settings.ts';
 import { mergeEnvironment, parseEnvironmentFile } from '../config/environment-file.ts';

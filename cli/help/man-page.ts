@@ -1,4 +1,4 @@
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Flag, Group } from '../command.ts';
 import { GLOBAL_FLAGS } from '../parse/global-flags.ts';
 import { descriptionOf, flagText, flagUsage, usageLine } from './help.ts';

@@ -1,7 +1,7 @@
 /** The present rates of clients. Only the entry of a service knows them. */
 import type { Static } from 'typebox';
-import type { Clock } from '../../events/clock.ts';
 import type { TrafficByClient } from '../../src/api/schemas/members.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

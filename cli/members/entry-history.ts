@@ -1,14 +1,14 @@
 /** Completes a history with the answers of its entries and exits: each knows only its own periods, and when a route was in force there. */
 
 import type { Static } from 'typebox';
-import { EXIT } from '../../events/errors.ts';
-import { OUTAGE_EVENTS } from '../../events/problems.ts';
-import { isPosition, utcText } from '../../events/time/moment.ts';
-import { lapseText } from '../../events/time/period.ts';
 import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsByPeriods } from '../../projections/verdict/merge.ts';
 import { DETECTION_SPREAD_MS } from '../../projections/verdict/spans.ts';
 import type { ClusterHistory } from '../../src/api/schemas/members.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { OUTAGE_EVENTS } from '../../src/vocabulary/problems.ts';
+import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
+import { lapseText } from '../../src/vocabulary/time/period.ts';
 import type { Answer, Immutable, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';

@@ -1,10 +1,10 @@
 /** The speed of a service in a past period, as the entry of that time measured it. */
 
 import type { Static } from 'typebox';
-import { isoTime } from '../../events/time/hlc.ts';
-import { isPosition } from '../../events/time/moment.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import type { SpeedThen } from '../../src/api/schemas/members.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, Immutable, Replayed } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Range } from '../parse/filters.ts';

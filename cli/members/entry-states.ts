@@ -1,12 +1,12 @@
 /** Only the entry of a service knows whether its traffic is carried. */
 
 import type { Static } from 'typebox';
-import type { Verdict } from '../../events/verdict.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import { joinVerdicts } from '../../projections/verdict/verdict.ts';
 import type { CheckedService } from '../../src/api/schemas/members.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
 import type { BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

@@ -1,5 +1,5 @@
 /** The traffic that the exits of a route counted at a past moment. The entry's log does not have it. */
-import { isPosition } from '../../events/time/moment.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { askMembers } from './members.ts';

@@ -1,7 +1,7 @@
 /** Gives the asked agent an address of a member that it knows. */
 
-import { EXIT } from '../../events/errors.ts';
 import { isIssuedBy } from '../../src/identity/invitation.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';

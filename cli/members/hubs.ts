@@ -1,10 +1,10 @@
 /** Follows services through hubs. Only a hub knows the faults of the services that carry the traffic on, so each one is asked. */
 
-import { EXIT } from '../../events/errors.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { isPosition } from '../../events/time/moment.ts';
 import { atHubs, atSilentHubs, transitsUsed, wasUsed } from '../../projections/verdict/hubs.ts';
 import { type SiteList, siteServiceIds } from '../../projections/verdict/roster.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, BriefService, ItemOf } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure } from '../failure.ts';

@@ -1,6 +1,6 @@
 /** Waits for a join to finish. A large log may need minutes on a slow line, so only a log that stops growing ends the wait. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { patiently } from '../compose/patience.ts';
 import type { Context } from '../context.ts';

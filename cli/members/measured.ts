@@ -1,8 +1,8 @@
 /** What the commands about measured traffic share: an older agent has none, and an answer may have gaps. */
 
-import { EXIT } from '../../events/errors.ts';
-import { isUnknownOperation } from '../../events/reasons/older.ts';
-import { lengthText } from '../../events/time/period.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
+import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer } from '../answers.ts';
 import { Failure, Refusal } from '../failure.ts';
 

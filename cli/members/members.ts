@@ -1,6 +1,6 @@
 /** Asks other members a question through the agent at hand, which forwards it. */
-import { EXIT, FORWARDING_POINTER } from '../../events/errors.ts';
-import { readForwardingFault } from '../../events/reasons/older.ts';
+import { EXIT, FORWARDING_POINTER } from '../../src/vocabulary/errors.ts';
+import { readForwardingFault } from '../../src/vocabulary/reasons/older.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';

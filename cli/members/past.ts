@@ -1,11 +1,12 @@
 /** The agent at hand, or a file, as the source of the cluster's past. */
-import { EXIT } from '../../events/errors.ts';
+
 import {
   type HostRecord,
   olderRecord,
   type RecordQuery,
   type Source,
 } from '../../projections/verdict/collect.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, orRefusal, Refusal } from '../failure.ts';
 import { askCluster, askMembers, type Member, membersAmong, type Reply } from './members.ts';

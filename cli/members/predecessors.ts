@@ -1,7 +1,7 @@
 /** Finds the old peers whose place a new member may have taken. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { likenessOf } from '../../events/succession.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { likenessOf } from '../../src/vocabulary/succession.ts';
 import type { BriefService, Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

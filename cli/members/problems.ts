@@ -1,9 +1,9 @@
 /** Asks a host for the problems of a past time, and for those of the hubs that carried its traffic on. */
 
-import { EXIT } from '../../events/errors.ts';
 import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, orRefusal, Refusal } from '../failure.ts';
 import type { Range } from '../parse/filters.ts';

@@ -1,8 +1,8 @@
 /** Follows the traffic of `arctic which` through hubs. Only a hub knows its networks and outages, so each one is asked. */
 import type { Static } from 'typebox';
-import { MOST_HUBS } from '../../events/net/hubs.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
 import type { WhichThroughHubs } from '../../src/api/schemas/questions.ts';
+import { MOST_HUBS } from '../../src/vocabulary/net/hubs.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { verdictLine } from '../text/service-status.ts';

@@ -1,5 +1,5 @@
 /** Progress of long commands, on the status line of a terminal. */
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { Terminal } from './terminal.ts';
 
 /** Shorter work shows nothing. */

@@ -1,1 +1,1 @@
-export { shellWord } from '../../events/text/shell-word.ts';
+export { shellWord } from '../../src/vocabulary/text/shell-word.ts';

@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { type Address, parseAddress } from '../../events/net/address.ts';
+import { type Address, parseAddress } from '../../src/vocabulary/net/address.ts';
 
 /** `HOST:PORT`, also when it was copied from a URL. */
 export const parseTyped = (text: string): Address | undefined =>

@@ -1,5 +1,5 @@
-import { isNumeric, itemsOf } from '../../events/text/list.ts';
-import { didYouMean } from '../../events/text/suggest.ts';
+import { isNumeric, itemsOf } from '../../src/vocabulary/text/list.ts';
+import { didYouMean } from '../../src/vocabulary/text/suggest.ts';
 import type { Command, Flag, Group } from '../command.ts';
 import { usageFailure } from '../failure.ts';
 import { applies, GLOBAL_FLAGS, HELP_FLAG } from './global-flags.ts';

@@ -1,4 +1,4 @@
-import { durationOf } from '../../events/time/moment.ts';
+import { durationOf } from '../../src/vocabulary/time/moment.ts';
 import { usageFailure } from '../failure.ts';
 
 /** Milliseconds of a duration, where a bare number means seconds; undefined for any other text. */

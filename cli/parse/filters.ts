@@ -1,7 +1,7 @@
 /** Filters of the log: names become ids, and an empty answer is explained. */
 import { isId } from '../../events/text/describe.ts';
-import { isPosition } from '../../events/time/moment.ts';
 import type { Found, Role } from '../../projections/history/directory.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { printable } from '../output/terminal.ts';

@@ -1,4 +1,4 @@
-import { itemsOf } from '../../events/text/list.ts';
+import { itemsOf } from '../../src/vocabulary/text/list.ts';
 import { usageFailure } from '../failure.ts';
 import type { Flag } from './flag.ts';
 

@@ -1,5 +1,5 @@
 /** The one reader of an invitation, as a terminal, a mail program or a chat hands it on. No message here shows any of it. */
-import { formatAddress } from '../../events/net/address.ts';
+import { formatAddress } from '../../src/vocabulary/net/address.ts';
 import { parseMember } from './address.ts';
 
 /** Also true for a damaged one, which must not be echoed or sent to a name server. */

@@ -7,7 +7,7 @@ import {
   momentText,
   type Span,
   utcText,
-} from '../../events/time/moment.ts';
+} from '../../src/vocabulary/time/moment.ts';
 import type { Context } from '../context.ts';
 import { orRefusal, Refusal, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';

@@ -5,8 +5,8 @@ import {
   SETTINGS,
   type Setting,
   settingOf,
-} from '../../events/service-settings.ts';
-import { isDefault } from '../../events/setting.ts';
+} from '../../src/vocabulary/service-settings.ts';
+import { isDefault } from '../../src/vocabulary/setting.ts';
 import type { BriefService } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';

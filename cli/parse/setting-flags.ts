@@ -1,5 +1,5 @@
 /** The flags of a table of settings, and their values. */
-import type { Row } from '../../events/setting.ts';
+import type { Row } from '../../src/vocabulary/setting.ts';
 import type { Flag } from './flag.ts';
 import type { Input } from './input.ts';
 

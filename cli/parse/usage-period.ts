@@ -1,7 +1,7 @@
 /** The period of `usage`: a month or a range, in the time zone of a provider's bill. */
-import { isoTime } from '../../events/time/hlc.ts';
-import { calendarSpan, type Offset, type Span, spanOf } from '../../events/time/moment.ts';
-import { zoneNamed } from '../../events/time/zone.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { calendarSpan, type Offset, type Span, spanOf } from '../../src/vocabulary/time/moment.ts';
+import { zoneNamed } from '../../src/vocabulary/time/zone.ts';
 import { usageFailure } from '../failure.ts';
 import type { Range } from './filters.ts';
 import type { Input } from './input.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import type { Declared } from '../../events/net/uplinks.ts';
-import type { BranchReach } from '../../events/sites.ts';
 import type { Welcome } from '../../src/identity/welcome.ts';
+import type { Declared } from '../../src/vocabulary/net/uplinks.ts';
+import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
 import type { Context } from '../context.ts';
 import type { TlsAnswer } from './certificate.ts';

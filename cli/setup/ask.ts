@@ -1,5 +1,5 @@
 import { createInterface, type Key } from 'node:readline';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { fold, type Output } from '../output/output.ts';

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { closeSync, constants, mkdirSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { Failure } from '../failure.ts';
 import { agentProgram } from './unit.ts';
 

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
-import { type DataPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { freeName } from '../../events/text/free-name.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { type DataPorts, DEFAULT_PORTS } from '../../src/vocabulary/net/data-ports.ts';
+import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
+import { freeName } from '../../src/vocabulary/text/free-name.ts';
 import type { Answer, Peer, Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { bootstrapAgent, readLicenseFile } from '../commands/bootstrap.ts';

@@ -1,9 +1,10 @@
 /** Makes this host the gateway of its site, and finds out whether the site is connected. */
-import { supports } from '../../events/features.ts';
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { asFullMember, asOperator, on } from '../../events/remedy.ts';
+
 import type { Finding } from '../../src/health/contract.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { asFullMember, asOperator, on } from '../../src/vocabulary/remedy.ts';
 import type { Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { patiently } from '../compose/patience.ts';

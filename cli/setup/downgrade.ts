@@ -2,13 +2,13 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { FEATURES, supports } from '../../events/features.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { ruleNumbersText } from '../../events/text/access-text.ts';
 import { rulesOfHost } from '../../projections/access/enforcers.ts';
 import { hostEnforcesLocks } from '../../projections/locks.ts';
 import { narrowedRoutesOfHost } from '../../projections/narrowed-routes.ts';
 import { logUsesRoles } from '../../projections/roles.ts';
+import { FEATURES, supports } from '../../src/vocabulary/features.ts';
+import { ruleNumbersText } from '../../src/vocabulary/text/access-text.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import { configurationFailure } from '../failure.ts';
 

@@ -1,8 +1,8 @@
 /** The last questions of `arctic setup`, and its last screen: the next step and the verdict. */
 
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { supports } from '../../src/vocabulary/features.ts';
 import type { Client } from '../client/client.ts';
 import { joinInstructions } from '../commands/invitations.ts';
 import type { Context } from '../context.ts';

@@ -1,8 +1,9 @@
 /** The networks behind an exit: those that setup offers, and those that a service leaves out. Pure. */
-import { isWithin } from '../../events/net/route-choice.ts';
+
 import { UNDECLARED } from '../../projections/desired/declared-networks.ts';
 import { coverageOf, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { type Segment, segmentsOf, siteSegments } from '../../projections/desired/segments.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 
 export interface Sites {
   /** This host's id and networks. */

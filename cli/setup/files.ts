@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { errorCode, Failure, systemReason } from '../failure.ts';
 
 export interface Step {

@@ -1,7 +1,7 @@
 /** The backup that `arctic setup` writes on the first host of a cluster. However old, it is enough to restore that host. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { asRoot } from '../../events/remedy.ts';
+import { asRoot } from '../../src/vocabulary/remedy.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import { toFailure } from '../failure.ts';
 import { makeBackup } from '../files/backup-archive.ts';

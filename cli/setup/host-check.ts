@@ -1,5 +1,5 @@
-import { EXIT } from '../../events/errors.ts';
 import { hasNetAdmin, hostFacts } from '../../src/health/host.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { inspect } from '../commands/agent.ts';
 import { requireAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';

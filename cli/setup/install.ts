@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
-import { ArcticError, EXIT } from '../../events/errors.ts';
 import { installationKind } from '../../src/installation.ts';
 import { readSettings, SETTING_NAMES } from '../../src/settings.ts';
+import { ArcticError, EXIT } from '../../src/vocabulary/errors.ts';
 import {
   DEFAULT_CONFIG_DIR,
   DEFAULT_DATA_DIR,

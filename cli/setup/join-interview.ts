@@ -1,5 +1,5 @@
 /** Whether this host is the first or joins, and through which member. */
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
+import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { parseMember } from '../parse/address.ts';
 import { invitationFault, looksLikeInvitation, parseJoin } from '../parse/invitation.ts';
 import type { Answers, Joining } from './answers.ts';

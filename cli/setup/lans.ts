@@ -1,9 +1,10 @@
 /** The networks that setup proposes for the site of this host, and its reasons for leaving out the others. Pure. */
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { canonicalIp } from '../../events/net/uplinks.ts';
+
 import { type HostInterface, type Role, rolesOf } from '../../projections/desired/interface-roles.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { isPrivate, isTransit } from '../../projections/desired/site-networks.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import type { Plan } from './answers.ts';
 import { networksFault, rivalOf, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';

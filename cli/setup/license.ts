@@ -1,11 +1,11 @@
 /** Puts the license of the plan and its root on this host. */
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { systemRandom } from '../../events/clock.ts';
-import { createIds } from '../../events/ids.ts';
 import { createLicenseRoot, formatRootKey, issueLicense, parseRootKey } from '../../src/identity/license.ts';
 import { writePrivateFile } from '../../src/identity/private-file.ts';
 import { formatPublicRoot, loadTrustRoots } from '../../src/identity/trust-roots.ts';
+import { systemRandom } from '../../src/vocabulary/clock.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
 import { parseExpiry } from '../commands/license-issuer.ts';
 import { type Issued, keptLicense, type Plan, type Work } from './answers.ts';
 import { isRootKey, readRoot, welcomedLicense } from './checks.ts';

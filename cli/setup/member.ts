@@ -1,7 +1,7 @@
 /** The first contact with the member that this host joins through. It changes nothing on either side. */
 import { isIP } from 'node:net';
-import { systemRandom } from '../../events/clock.ts';
 import { askForWelcome, type SignedKey, type Welcome } from '../../src/identity/welcome.ts';
+import { systemRandom } from '../../src/vocabulary/clock.ts';
 import { createExchange, type Exchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { isRow, type Row, textOf } from '../fields.ts';

@@ -1,10 +1,10 @@
 /** Makes the service, and finds out whether it works. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { asOperator, step } from '../../events/remedy.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Finding } from '../../src/health/contract.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { asOperator, step } from '../../src/vocabulary/remedy.ts';
 import type { Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { examine } from '../commands/doctor.ts';

@@ -1,6 +1,7 @@
 /** The questions about the address and the ports at which other hosts reach this one. */
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
+
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
+import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { parseMember } from '../parse/address.ts';
 import type { Answers, Plan } from './answers.ts';
 import type { Asker } from './ask.ts';

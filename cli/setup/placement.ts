@@ -1,10 +1,10 @@
 /** Where the entry stands in its site, and the step that brings the clients' packets to it. */
 import { isIPv6 } from 'node:net';
-import { splitAddress } from '../../events/net/address.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { canonicalIp } from '../../events/net/uplinks.ts';
 import { isBehindNat, isPrivate } from '../../projections/desired/site-networks.ts';
 import type { Site } from '../../src/health/facts.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import type { Answer } from '../answers.ts';
 import { inspectSite } from '../commands/agent.ts';
 import { fold } from '../output/output.ts';

@@ -1,7 +1,7 @@
 /** Deletes the agent's files and no others. The rule is a shell script, because dpkg purges after the program is gone. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { Failure } from '../failure.ts';
 import type { Step } from './files.ts';
 

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { chmodSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXIT } from '../../events/errors.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, systemReason, usageFailure } from '../failure.ts';
 import { requireFitVersion } from './downgrade.ts';

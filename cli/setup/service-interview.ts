@@ -1,11 +1,11 @@
 /** The questions about a service. They are asked once this host is a member and knows the other peers. */
 
-import { checkNetwork } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { freeName } from '../../events/text/free-name.ts';
-import { reachText } from '../../events/text/role-text.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { checkNetwork } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { freeName } from '../../src/vocabulary/text/free-name.ts';
+import { reachText } from '../../src/vocabulary/text/role-text.ts';
 import type { Peer, Service } from '../answers.ts';
 import { printable } from '../output/terminal.ts';
 import type { Plan, ServiceAnswer } from './answers.ts';

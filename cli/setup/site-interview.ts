@@ -1,12 +1,12 @@
 /** The questions about the site of this host. All of them come before the join, so a refusal leaves the invitation unused. */
 
-import { EXIT } from '../../events/errors.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { canonicalIp } from '../../events/net/uplinks.ts';
-import type { BranchReach } from '../../events/sites.ts';
 import { networksOn } from '../../projections/desired/interface-roles.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
+import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';

@@ -1,11 +1,11 @@
 /** The networks that a host may name for its site, as far as setup knows before it joins. A full member checks them again. Pure. */
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
-import { checkNetwork } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import { grantWords, oversize, rivalAmong, rivalText } from '../../projections/sites/claim.ts';
 import { isReserved } from '../../projections/sites/ownership.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
+import { checkNetwork } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { shellWord } from '../output/shell-word.ts';
 import type { Joining, Terms } from './answers.ts';
 import { cidrFault, type Fault } from './checks.ts';

@@ -1,7 +1,7 @@
 /** A host that was set up anew takes the place of the peer that it was before. */
 
-import { freeName } from '../../events/text/free-name.ts';
-import { roleText } from '../../events/text/role-text.ts';
+import { freeName } from '../../src/vocabulary/text/free-name.ts';
+import { roleText } from '../../src/vocabulary/text/role-text.ts';
 import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { oldPeer, requestReplace, warnOfKept } from '../commands/replace.ts';

@@ -3,14 +3,14 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import type { DataPorts } from '../../events/net/data-ports.ts';
-import type { BranchReach } from '../../events/sites.ts';
-import { reachText } from '../../events/text/role-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { networksOn } from '../../projections/desired/interface-roles.ts';
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
+import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
+import type { DataPorts } from '../../src/vocabulary/net/data-ports.ts';
+import type { BranchReach } from '../../src/vocabulary/sites.ts';
+import { reachText } from '../../src/vocabulary/text/role-text.ts';
 import { printable } from '../output/terminal.ts';
 import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
 import { hostOf, interfaceWith, lansOf, leftOutOf, localLansOf } from './lans.ts';

@@ -1,12 +1,12 @@
 /** The changes of 2.0 that have no setting to keep, and that would cut something on this host. Pure, apart from reading the log. */
 import type { LogReader } from '../../events/log/contract.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
 import { MIN_PEER_VERSION } from '../../events/release.ts';
-import { timeOf } from '../../events/time/hlc.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { linkServices } from '../../projections/sites/links.ts';
 import type { Views } from '../../projections/views.ts';
 import { outdatedMembers, versionsText } from '../../src/commands/release-gate.ts';
+import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 
 /** A monthly job still counts as a client. */
 const RECENT_MS = 32 * 86_400_000;

@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { EXIT } from '../../events/errors.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
 import { loadTrustRoots } from '../../src/identity/trust-roots.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';

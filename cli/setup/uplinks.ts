@@ -1,7 +1,7 @@
 /** The uplinks of a host with several lines: the flags, the question, and the declaration. */
 import { isDeepStrictEqual } from 'node:util';
-import { type Declared, faultOfUplinks, UPLINK_FIELDS } from '../../events/net/uplinks.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
+import { type Declared, faultOfUplinks, UPLINK_FIELDS } from '../../src/vocabulary/net/uplinks.ts';
 import type { Client } from '../client/client.ts';
 import type { Work } from './answers.ts';
 import type { Asker } from './ask.ts';

@@ -1,6 +1,7 @@
 /** The last lines of `arctic setup`. The causes are the findings of `arctic doctor`. Pure. */
-import { asFullMember, asOperator, on, type Step } from '../../events/remedy.ts';
+
 import type { Finding } from '../../src/health/contract.ts';
+import { asFullMember, asOperator, on, type Step } from '../../src/vocabulary/remedy.ts';
 import { shellWord } from '../output/shell-word.ts';
 import type { OnFailure } from './answers.ts';
 import type { Proof } from './prove.ts';

@@ -1,10 +1,11 @@
 /** Asks the hosts for the parts of `status`. */
-import { EXIT } from '../../events/errors.ts';
-import { isPosition } from '../../events/time/moment.ts';
+
 import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import type { Roster, SiteList } from '../../projections/verdict/roster.ts';
 import type { Incident } from '../../projections/verdict/story.ts';
+import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, BriefService } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';

@@ -1,11 +1,11 @@
 /** The sections of `status`. */
 import { reasonSuffix } from '../../events/text/describe.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
-import { repairText } from '../../events/text/repair-text.ts';
-import { utcText } from '../../events/time/moment.ts';
 import type { Roster } from '../../projections/verdict/roster.ts';
 import type { Story } from '../../projections/verdict/story.ts';
 import { fateOf, listText } from '../../projections/verdict/story-text.ts';
+import { repairText } from '../../src/vocabulary/text/repair-text.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { BriefService } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { orRefusal, Refusal } from '../failure.ts';

@@ -1,4 +1,4 @@
-import { PROTOCOLS } from '../../events/net/route-choice.ts';
+import { PROTOCOLS } from '../../src/vocabulary/net/route-choice.ts';
 import type { Flag, Group } from '../command.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';
 

@@ -1,4 +1,4 @@
-import { PEER_SETTINGS } from '../../events/peer-settings.ts';
+import { PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
 import type { Argument, Group } from '../command.ts';
 import type { Flag } from '../parse/flag.ts';
 import { flagOf } from '../parse/setting-flags.ts';

@@ -1,4 +1,4 @@
-import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
+import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
 import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';

@@ -1,5 +1,5 @@
 import { BOUNDS } from '../../events/line-test.ts';
-import { SETTINGS } from '../../events/service-settings.ts';
+import { SETTINGS } from '../../src/vocabulary/service-settings.ts';
 import type { Argument, Group } from '../command.ts';
 import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';

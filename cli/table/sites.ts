@@ -1,4 +1,4 @@
-import { LIST_EDITS, SITE_SETTINGS, type SiteField } from '../../events/site-settings.ts';
+import { LIST_EDITS, SITE_SETTINGS, type SiteField } from '../../src/vocabulary/site-settings.ts';
 import type { Argument, Flag, Group } from '../command.ts';
 import { flagOf } from '../parse/setting-flags.ts';
 import { DRY_RUN, orDryRun } from './dry-run.ts';

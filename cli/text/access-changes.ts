@@ -1,6 +1,6 @@
 /** Notes on changes that concern access rules. */
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { namedRuleText, ruleNumbersText } from '../../events/text/access-text.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { namedRuleText, ruleNumbersText } from '../../src/vocabulary/text/access-text.ts';
 import type { AccessRule } from '../client/access-support.ts';
 
 /** An operator who denies one VLAN of a site to another would believe that they are apart. */

@@ -1,7 +1,8 @@
 /** The access rules in the answers of `which` and `history`. */
-import { namedRuleText } from '../../events/text/access-text.ts';
+
 import { reasonSuffix } from '../../events/text/describe.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { namedRuleText } from '../../src/vocabulary/text/access-text.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';
 import type { AccessRule } from '../client/access-support.ts';
 import { authorText, entry } from './story.ts';

@@ -1,7 +1,7 @@
 /** Fits advice to the command that prints it: to its user, its credential and the host that it asked. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Step } from '../../events/remedy.ts';
+import type { Step } from '../../src/vocabulary/remedy.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';

@@ -1,13 +1,13 @@
 /** The verdict of `audit verify` on one file, for programs and for people. */
 
-import { lateText, unheardText } from '../../events/audit/extent.ts';
-import { type Extent, filterWords, type StatedLoss, type Statement } from '../../events/audit/format.ts';
-import type { ReportVerdict } from '../../events/audit/report-check.ts';
-import { type AuditReport, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../events/audit/verify.ts';
-import type { WitnessVerdict } from '../../events/audit/wholeness.ts';
 import { lossText } from '../../events/text/describe.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { utcText } from '../../events/time/moment.ts';
+import { lateText, unheardText } from '../../src/audit/extent.ts';
+import { type Extent, filterWords, type StatedLoss, type Statement } from '../../src/audit/format.ts';
+import type { ReportVerdict } from '../../src/audit/report-check.ts';
+import { type AuditReport, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../src/audit/verify.ts';
+import type { WitnessVerdict } from '../../src/audit/wholeness.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Context } from '../context.ts';
 import { printable } from '../output/terminal.ts';
 

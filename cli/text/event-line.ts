@@ -1,9 +1,9 @@
-import type { Hlc } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { isVoid } from '../../events/reasons/conflict.ts';
 import { dampedSentences, describeEvent, printable } from '../../events/text/describe.ts';
-import { timeOf } from '../../events/time/hlc.ts';
-import { utcText } from '../../events/time/moment.ts';
+import type { Hlc } from '../../src/vocabulary/brand.ts';
+import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, ItemOf, ListedEvent } from '../answers.ts';
 import { show } from '../fields.ts';
 import type { Style } from '../output/style.ts';

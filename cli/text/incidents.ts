@@ -1,5 +1,5 @@
 /** The lines of an incident: its first cause, and its consequences below it. */
-import { utcText } from '../../events/time/moment.ts';
+
 import type { Consequence, Incident, Story } from '../../projections/verdict/story.ts';
 import {
   fateLines,
@@ -8,6 +8,7 @@ import {
   listText,
   namedServices,
 } from '../../projections/verdict/story-text.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import { entry, periodSpan } from './story.ts';
 
 export const CONSEQUENCE_INDENT = '    ';

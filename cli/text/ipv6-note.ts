@@ -1,7 +1,7 @@
 /** The note that a route to all of IPv4 leaves IPv6 unencrypted. */
 
-import { destinationOf, isWithin } from '../../events/net/route-choice.ts';
 import type { Prefixes } from '../../projections/desired/local-networks.ts';
+import { destinationOf, isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { withNetworks } from './route-sides.ts';
 
 /** All public IPv6 addresses (RFC 4291). */

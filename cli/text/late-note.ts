@@ -1,7 +1,7 @@
 /** The flag --effective, and the note on changes whose two times lie on different sides of an asked time. */
 
-import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
-import { isPosition } from '../../events/time/moment.ts';
+import { type LateChanges, lateLines } from '../../src/vocabulary/text/late-text.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Context } from '../context.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { printable } from '../output/terminal.ts';

@@ -1,7 +1,6 @@
 /** Runs a line test for `services test` and the wizard, and puts its result into words. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { FEATURES } from '../../events/features.ts';
 import {
   BOUNDS,
   type Bounds,
@@ -13,8 +12,9 @@ import {
   testLimitMs,
   WAYS,
 } from '../../events/line-test.ts';
-import { isUnknownOperation } from '../../events/reasons/older.ts';
 import type { LineTestProgress } from '../../src/line-test/contract.ts';
+import { FEATURES } from '../../src/vocabulary/features.ts';
+import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { peerNames } from '../client/resolve.ts';

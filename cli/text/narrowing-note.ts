@@ -1,6 +1,6 @@
 /** An operator who narrows a site's own route usually wants to deny the rest, which is the job of an access rule. */
-import type { AnyChoice } from '../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../events/sites.ts';
+import type { AnyChoice } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';

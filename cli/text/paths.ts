@@ -1,7 +1,7 @@
 /** Uplinks and paths in `peers get` and `status`. */
 
-import type { Declared } from '../../events/net/uplinks.ts';
 import { pathRateText, pathText, roundTripText, stateText } from '../../events/text/uplink-text.ts';
+import type { Declared } from '../../src/vocabulary/net/uplinks.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Context } from '../context.ts';
 import { shellWord } from '../output/shell-word.ts';

@@ -1,6 +1,7 @@
 /** The two sides of a route in the API. A side without a network is "any" only if it names no site. */
-import { siteText } from '../../events/sites.ts';
+
 import type { Prefixes } from '../../projections/desired/local-networks.ts';
+import { siteText } from '../../src/vocabulary/sites.ts';
 
 export interface Sides extends Prefixes {
   readonly source_site?: string | null;

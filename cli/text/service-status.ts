@@ -1,5 +1,5 @@
-import type { Verdict } from '../../events/verdict.ts';
 import { verdictText } from '../../projections/verdict/words.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
 import type { BriefService } from '../answers.ts';
 import type { Style } from '../output/style.ts';
 

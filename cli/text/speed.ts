@@ -2,7 +2,7 @@
 import { callLossText } from '../../events/call-loss.ts';
 import { DIRECTIONS, figureText } from '../../events/line-test.ts';
 import { megabitsText, paceText } from '../../events/text/throughput.ts';
-import { spanText, utcText } from '../../events/time/moment.ts';
+import { spanText, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Context } from '../context.ts';
 import { NEARBY_MS, type Speed } from '../members/entry-speed.ts';
 import { unmeasuredText, WITHOUT_CLIENTS } from '../members/measured.ts';

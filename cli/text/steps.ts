@@ -1,5 +1,5 @@
 /** Remedies for a terminal. */
-import { leadText, type Step } from '../../events/remedy.ts';
+import { leadText, type Step } from '../../src/vocabulary/remedy.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 

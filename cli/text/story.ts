@@ -1,10 +1,10 @@
 /** The lines that `status`, `which`, `history` and `drift` share. */
 
-import { choiceSuffix } from '../../events/net/route-choice.ts';
 import { reasonSuffix } from '../../events/text/describe.ts';
-import { type LateChanges, lateLines } from '../../events/text/late-text.ts';
-import { utcText } from '../../events/time/moment.ts';
-import { lengthText } from '../../events/time/period.ts';
+import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { type LateChanges, lateLines } from '../../src/vocabulary/text/late-text.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
+import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';

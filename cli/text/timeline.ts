@@ -1,8 +1,8 @@
 /** The cluster's timeline for a terminal: an entry wraps and is never cut. In a pipe it is one line. */
 import { reasonSuffix } from '../../events/text/describe.ts';
-import { utcText } from '../../events/time/moment.ts';
 import { briefFates, lengthOf } from '../../projections/verdict/story-text.ts';
 import type { Entry, Timeline } from '../../projections/verdict/timeline.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Style } from '../output/style.ts';
 import { entry as folded } from './story.ts';
 

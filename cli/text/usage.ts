@@ -1,7 +1,7 @@
 /** The usage of a host as a table for people, and as CSV. */
-import { spreadsheetRow } from '../../events/audit/report-rows.ts';
-import { spanText } from '../../events/time/moment.ts';
-import { lengthText } from '../../events/time/period.ts';
+import { spreadsheetRow } from '../../src/audit/report-rows.ts';
+import { spanText } from '../../src/vocabulary/time/moment.ts';
+import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Context } from '../context.ts';
 import { unmeasuredText, WITHOUT_CLIENTS } from '../members/measured.ts';

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ACCESS_ACTIONS, ACCESS_GROUPS, MAX_ACCESS_ENDS } from '../access.ts';
+import { ACCESS_ACTIONS, ACCESS_GROUPS, MAX_ACCESS_ENDS } from '../../src/vocabulary/access.ts';
 import { MAX_REASON } from './change.ts';
 import { RouteChoiceSet } from './route.ts';
 

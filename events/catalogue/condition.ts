@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
-import { About } from '../about.ts';
-import { OUTCOMES } from '../deviation.ts';
+import { About } from '../../src/vocabulary/about.ts';
+import { OUTCOMES } from '../../src/vocabulary/deviation.ts';
 import { TimestampField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
@@ -8,7 +8,7 @@ export const MOST_CHARACTERS = 2_000;
 const Text = Type.String({ maxLength: MOST_CHARACTERS });
 const Address = Type.String({ maxLength: 64 });
 
-/** The measure of a deviation (events/deviation.ts). */
+/** The measure of a deviation (src/vocabulary/deviation.ts). */
 export const Counted = Type.Object(
   {
     side: Type.Enum(['entry', 'exit']),

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { MOST_UPLINK_ADDRESSES, MOST_UPLINKS } from '../net/uplinks.ts';
+import { MOST_UPLINK_ADDRESSES, MOST_UPLINKS } from '../../src/vocabulary/net/uplinks.ts';
 import {
   AddressField,
   ClusterIdField,

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
-import { MOST_IN_CHOICE } from '../net/route-choice.ts';
-import { ALL_SITES } from '../sites.ts';
+import { MOST_IN_CHOICE } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { CidrField, RouteKeyField, ServiceIdField, SiteIdField } from './fields.ts';
 import { OptionalSite } from './site.ts';
 

@@ -5,8 +5,8 @@ import {
   type SettingField,
   type SettingValue,
   settingOf,
-} from '../service-settings.ts';
-import type { Description } from '../setting.ts';
+} from '../../src/vocabulary/service-settings.ts';
+import type { Description } from '../../src/vocabulary/setting.ts';
 import { AddressField, CidrField, NameField, PeerIdField } from './fields.ts';
 
 const OptionalCidr = Type.Union([CidrField, Type.Null()]);

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ALL_SITES } from '../sites.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { CidrField, NameField, SiteIdField } from './fields.ts';
 import { ReachField } from './role.ts';
 

@@ -2,7 +2,7 @@
  * The gate between the log and its readers. A member signs what it likes, and every member stores it. An event passes if this
  * version can read it and the role of its origin allows it. Readers get any other event as evidence, which has no data.
  */
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { CATALOGUE } from '../catalogue.ts';
 import type { Actor, AnyEvent, Entry, Evidence, StoredEvent } from '../envelope.ts';
 import { CLAIM_TYPES, type Claim, claimOf } from '../roles/claims.ts';

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
+import { isCidr } from '../../src/vocabulary/net/cidr.ts';
+import { type Choice, checkPorts, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { canonicalIp, faultOfUplinks } from '../../src/vocabulary/net/uplinks.ts';
+import { namesSites } from '../../src/vocabulary/sites.ts';
 import { versionOf } from '../catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../envelope.ts';
-import { isCidr } from '../net/cidr.ts';
-import { type Choice, checkPorts, isNarrowed } from '../net/route-choice.ts';
-import { canonicalIp, faultOfUplinks } from '../net/uplinks.ts';
-import { namesSites } from '../sites.ts';
 
 /**
  * Why the data of an event must not be read. `newer`: this version does not know the type or its version, so no schema was checked.

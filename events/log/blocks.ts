@@ -4,9 +4,9 @@
  * on a long log. Older agents ignore these tables.
  */
 import type Database from 'better-sqlite3';
-import type { Hlc } from '../brand.ts';
-import { nextSlice } from '../slices.ts';
-import type { Stream } from '../stream.ts';
+import { nextSlice } from '../../src/scheduling/slices.ts';
+import type { Hlc } from '../../src/vocabulary/brand.ts';
+import type { Stream } from '../../src/vocabulary/stream.ts';
 import type { ReadFilter } from './contract.ts';
 import { LogError } from './errors.ts';
 import type { RowQueries } from './row-queries.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { CheckpointStore, StoredCheckpoint } from './contract.ts';
 import { damaged } from './errors.ts';
 import { lookUp } from './keys.ts';

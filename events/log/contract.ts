@@ -1,8 +1,8 @@
-import type { EventId, Hlc, PeerId, Position } from '../brand.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { EventId, Hlc, PeerId, Position } from '../../src/vocabulary/brand.ts';
 import type { Actor, AnyEvent, AnyNewEvent, Entry, StoredEvent, Stream } from '../envelope.ts';
 import type { ChainHead } from '../proof/chain.ts';
 import type { Claim } from '../roles/claims.ts';
-import type { Work } from '../slices.ts';
 import type { EventRow } from './rows.ts';
 
 export interface AppendContext {

@@ -1,6 +1,6 @@
-/** Stores the pages of other members' records (events/audit/copies.ts). Older agents ignore the table, and backups include it. */
+/** Stores the pages of other members' records (src/audit/copies.ts). Older agents ignore the table, and backups include it. */
 import type Database from 'better-sqlite3';
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { CopyStore, PageEntry } from './contract.ts';
 import type { RowQueries } from './row-queries.ts';
 

@@ -1,7 +1,7 @@
-import type { Hlc, Position } from '../brand.ts';
+import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyEvent, AnyNewEvent } from '../envelope.ts';
-import { ArcticError } from '../errors.ts';
 import { canonicalJson, eventPreimage, parsedCopy } from '../proof/canonical.ts';
 import { GENESIS_HASH, hashPreimage } from '../proof/chain.ts';
 import { dataFaults, draftFaults } from '../schema-check.ts';

@@ -1,4 +1,4 @@
-import { ArcticError, EXIT } from '../errors.ts';
+import { ArcticError, EXIT } from '../../src/vocabulary/errors.ts';
 
 export type LogTrouble =
   /** Content, links or the file itself do not verify. */

@@ -1,4 +1,4 @@
-import type { Hlc, PeerId } from '../brand.ts';
+import type { Hlc, PeerId } from '../../src/vocabulary/brand.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
 import type { PinnedChain } from './contract.ts';
 import type { RowQueries } from './row-queries.ts';

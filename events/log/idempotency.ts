@@ -1,7 +1,7 @@
-import type { PeerId, Position } from '../brand.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import type { AnyEvent, AnyNewEvent } from '../envelope.ts';
-import { ArcticError } from '../errors.ts';
-import type { Work } from '../slices.ts';
 import type { AppendContext, LogReader } from './contract.ts';
 import { lookUp } from './keys.ts';
 import type { RowQueries } from './row-queries.ts';

@@ -1,7 +1,7 @@
 /** The record of local events that this host signed for a witness, and no longer has. */
-import type { PeerId, Position } from '../brand.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { AnyNewEvent, ArcticEvent } from '../envelope.ts';
-import { isoTime } from '../time/hlc.ts';
 import type { LogReader } from './contract.ts';
 import { type LocalChain, lastLocal, localEvent } from './local-chain.ts';
 

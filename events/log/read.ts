@@ -1,10 +1,10 @@
-import type { EventId, PeerId, Position } from '../brand.ts';
+import type { EventId, PeerId, Position } from '../../src/vocabulary/brand.ts';
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyEvent, StoredEvent, Stream } from '../envelope.ts';
 import { createGate, DECIDING_TYPES, type Gate, isChecked } from '../gate/gate.ts';
 import type { Claim } from '../roles/claims.ts';
 import { standingOf } from '../roles/standing.ts';
-import { timeOf } from '../time/hlc.ts';
 import { lastOlderThan, SETS_NETWORK, tagOf } from './blocks.ts';
 import type {
   Forks,

@@ -1,9 +1,9 @@
 import type { KeyObject } from 'node:crypto';
+import { isPause, mapping, type Work } from '../../src/scheduling/slices.ts';
+import { type HybridClock, ZERO_HLC } from '../../src/vocabulary/time/hlc.ts';
 import type { AnyEvent } from '../envelope.ts';
 import { type ChainHead, verifyRun } from '../proof/chain.ts';
 import { dataFaults, envelopeFaults, streamOf } from '../schema-check.ts';
-import { isPause, mapping, type Work } from '../slices.ts';
-import { type HybridClock, ZERO_HLC } from '../time/hlc.ts';
 import type { ReceiveOutcome } from './contract.ts';
 
 /** Either the final outcome, or the whole signed transactions to store. */

@@ -1,11 +1,11 @@
 /** Makes the log that continues after a fork was given up. The present log stays as it is. */
 
-import type { PeerId, Position } from '../brand.ts';
-import { ArcticError } from '../errors.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
+import { createIds, newCorrelationId } from '../../src/vocabulary/ids.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { withReason } from '../explanation.ts';
-import { createIds, newCorrelationId } from '../ids.ts';
-import { atOnce } from '../slices.ts';
-import { isoTime } from '../time/hlc.ts';
 import type { Cut, Log, LogReader } from './contract.ts';
 import { COPIES_TABLE } from './copies.ts';
 import { logError } from './errors.ts';

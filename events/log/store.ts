@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
+import type { Work } from '../../src/scheduling/slices.ts';
 import type { AnyEvent } from '../envelope.ts';
-import type { Work } from '../slices.ts';
 import type { PinnedChain } from './contract.ts';
 import { logError } from './errors.ts';
 import { chainKey, headStatement, readHeads } from './heads.ts';

@@ -1,6 +1,6 @@
-import type { Position } from '../brand.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
 import type { StoredEvent } from '../envelope.ts';
-import type { Work } from '../slices.ts';
 import type { LogReader } from './contract.ts';
 
 type Listener = (events: readonly StoredEvent[]) => void;

@@ -1,5 +1,5 @@
-import type { Position } from '../brand.ts';
-import { atOnce, mapping, type Work } from '../slices.ts';
+import { atOnce, mapping, type Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
 import {
   type ClockStep,
   CORRECTIONS,
@@ -9,8 +9,8 @@ import {
   countBefore,
   flattened,
   MAX_NOTICE_MS,
-} from '../time/clock-steps.ts';
-import { MIN_STEP_MS } from '../time/wall-time.ts';
+} from '../../src/vocabulary/time/clock-steps.ts';
+import { MIN_STEP_MS } from '../../src/vocabulary/time/wall-time.ts';
 import { BLOCK, blocksEnd, EARLIER_THAN_BEFORE, STARTED_EARLIER } from './blocks.ts';
 import type { LogReader } from './contract.ts';
 import { type KeyTerm, type Lookup, lookUp } from './keys.ts';

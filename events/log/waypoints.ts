@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
-import type { Hlc, Position } from '../brand.ts';
-import { ZERO_HLC } from '../time/hlc.ts';
+import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
+import { ZERO_HLC } from '../../src/vocabulary/time/hlc.ts';
 import type { WaypointStore } from './contract.ts';
 import type { RowQueries } from './row-queries.ts';
 

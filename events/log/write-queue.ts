@@ -1,5 +1,5 @@
-import type { Clock } from '../clock.ts';
-import { calling, inSlices, type Work } from '../slices.ts';
+import { calling, inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { WriteQueue } from './contract.ts';
 
 /** `onError` takes the errors of callbacks that had to wait. */

@@ -6,8 +6,8 @@ import { statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import type Database from 'better-sqlite3';
-import type { Clock } from '../clock.ts';
-import { atOnce, type Work } from '../slices.ts';
+import { atOnce, type Work } from '../../src/scheduling/slices.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { Statement } from './rows.ts';
 import { WRITER_PRAGMAS } from './schema.ts';
 

@@ -1,5 +1,5 @@
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import type { ArcticEvent } from '../envelope.ts';
-import { ArcticError } from '../errors.ts';
 
 /** Deeper than any event; bounds the stack a hostile document can use. */
 const MAX_DEPTH = 32;

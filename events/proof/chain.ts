@@ -1,7 +1,7 @@
 import { hash as digest, type KeyObject } from 'node:crypto';
-import type { Hlc, PeerId } from '../brand.ts';
+import { isPause, type Work } from '../../src/scheduling/slices.ts';
+import type { Hlc, PeerId } from '../../src/vocabulary/brand.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
-import { isPause, type Work } from '../slices.ts';
 import { canonicalJson, eventPreimage, type HashedFields } from './canonical.ts';
 import { type Signer, signatureBytes, verify } from './ed25519.ts';
 

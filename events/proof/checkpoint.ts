@@ -1,5 +1,5 @@
-import type { PeerId } from '../brand.ts';
-import { isPeerId } from '../ids.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { isPeerId } from '../../src/vocabulary/ids.ts';
 import { decodeBase64 } from './base64.ts';
 
 /**

@@ -3,8 +3,8 @@
  * the last one that it holds. A host that has lost events cannot prove that, and must admit the loss in every later checkpoint.
  * The host signs the whole text, so a witness can show a loss but cannot invent one.
  */
-import type { PeerId } from '../brand.ts';
-import { isPeerId } from '../ids.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { isPeerId } from '../../src/vocabulary/ids.ts';
 import { decodeBase64 } from './base64.ts';
 import { isConsistent, type TreeHead } from './consistency.ts';
 import { keyOf, parseNote, type SignedNote, verifyAuthor } from './signed-note.ts';

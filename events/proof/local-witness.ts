@@ -1,6 +1,6 @@
 /** Both sides of witnessing local events: this host's checkpoints, and its cosignatures under those of its peers. */
-import type { PeerId } from '../brand.ts';
-import type { Clock } from '../clock.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { AnyNewEvent } from '../envelope.ts';
 import type { CheckpointLog } from '../log/contract.ts';
 import { localSize } from '../log/local-chain.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 
 /** Separates this digest from every other one that is made of a key. */
 const DOMAIN = Buffer.from('arctic/peer-id/v1\0', 'latin1');

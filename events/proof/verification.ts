@@ -1,5 +1,5 @@
-import type { EventId, PeerId } from '../brand.ts';
-import type { Stream } from '../stream.ts';
+import type { EventId, PeerId } from '../../src/vocabulary/brand.ts';
+import type { Stream } from '../../src/vocabulary/stream.ts';
 import type { ChainHead } from './chain.ts';
 
 /** What checking a log found; apart from the code that checks, which needs the database. */

@@ -1,6 +1,7 @@
 import type { KeyObject } from 'node:crypto';
 import { statSync } from 'node:fs';
-import type { EventId, PeerId } from '../brand.ts';
+import type { EventId, PeerId } from '../../src/vocabulary/brand.ts';
+import { ZERO_HLC } from '../../src/vocabulary/time/hlc.ts';
 import type { AnyEvent, Stream } from '../envelope.ts';
 import { checkForm } from '../gate/gate.ts';
 import { firstUntagged } from '../log/blocks.ts';
@@ -13,7 +14,6 @@ import { chainTerms, PAGE_SIZE } from '../log/read.ts';
 import { createRowQueries, type RowQueries } from '../log/row-queries.ts';
 import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from '../log/rows.ts';
 import { openDatabaseReadOnly } from '../log/schema.ts';
-import { ZERO_HLC } from '../time/hlc.ts';
 import { type ChainHead, GENESIS_HASH, hashPreimage, linkFault, verifyTransaction } from './chain.ts';
 import { publicKeyObject } from './ed25519.ts';
 import { EMPTY_FRONTIER, extend, type Frontier, rootOf } from './merkle.ts';

@@ -1,5 +1,5 @@
-import type { PeerId } from '../brand.ts';
-import type { Clock } from '../clock.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
 import type { CheckpointLog, StoredCheckpoint } from '../log/contract.ts';
 import {
   type Checkpoint,

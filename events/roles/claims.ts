@@ -1,5 +1,5 @@
 /** The events that say whose events count: forks, roles and departures. `standing.ts` judges them together. */
-import type { EventId, Hlc, PeerId } from '../brand.ts';
+import type { EventId, Hlc, PeerId } from '../../src/vocabulary/brand.ts';
 import { versionOf } from '../catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../envelope.ts';
 import { type Consent, isConsent } from './consent.ts';

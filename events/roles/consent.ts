@@ -2,7 +2,7 @@
  * Two hosts can each sign that they admitted the other as a limited member. The joining host therefore signs that it is the guest,
  * and the host that invited it never does.
  */
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { EventData } from '../catalogue.ts';
 import { isPublicKey, publicKeyObject, verify } from '../proof/ed25519.ts';
 import { peerIdOf } from '../proof/peer-id.ts';

@@ -7,7 +7,7 @@
  *
  * A limited member can sign thousands of claims, so no step compares each claim with each other one.
  */
-import type { PeerId } from '../brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { type Acceptance, type Claim, type Fork, isConsented, type Limit, type Raise } from './claims.ts';
 import { covers, ENDLESS, merged, type Span } from './spans.ts';
 

@@ -1,5 +1,5 @@
 /** Decides where the history of each former member ends, from the pins that full members have signed. */
-import type { EventId, PeerId } from '../brand.ts';
+import type { EventId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { Claim, Pin } from './claims.ts';
 
 /** The last event of a former member that counts. */

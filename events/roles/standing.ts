@@ -1,8 +1,8 @@
 /** Whose events count, given all claims: where the histories of forked and former members end, and for which of its events a member was limited. */
-import type { EventId, PeerId } from '../brand.ts';
+import type { EventId, PeerId } from '../../src/vocabulary/brand.ts';
+import { isCidr } from '../../src/vocabulary/net/cidr.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { AnyNewEvent } from '../envelope.ts';
-import { isCidr } from '../net/cidr.ts';
 import { type Claim, isConsented, REGISTRATION_SEQ } from './claims.ts';
 import { decideClaims } from './contest.ts';
 import { type End, endsOf, withinEnds } from './ends.ts';

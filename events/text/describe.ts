@@ -1,16 +1,16 @@
+import { choiceSuffix, choiceText } from '../../src/vocabulary/net/route-choice.ts';
+import { siteText } from '../../src/vocabulary/sites.ts';
+import { ruleText } from '../../src/vocabulary/text/access-text.ts';
+import { HEADLINES, measureText } from '../../src/vocabulary/text/deviation-text.ts';
+import { printable } from '../../src/vocabulary/text/printable.ts';
+import { reachText } from '../../src/vocabulary/text/role-text.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { EventData, EventType } from '../catalogue.ts';
 import { CATALOGUE, isKnownType } from '../catalogue.ts';
 import type { Actor, AnyEvent } from '../envelope.ts';
 import { figuresText } from '../line-test.ts';
-import { choiceSuffix, choiceText } from '../net/route-choice.ts';
-import { siteText } from '../sites.ts';
-import { utcText } from '../time/moment.ts';
-import { ruleText } from './access-text.ts';
-import { HEADLINES, measureText } from './deviation-text.ts';
 import { FALLBACK_TEXTS } from './fallback-text.ts';
 import { networksText } from './networks-text.ts';
-import { printable } from './printable.ts';
-import { reachText } from './role-text.ts';
 import { carryingText, switchText, uplinksText } from './uplink-text.ts';
 
 export { printable };

@@ -1,10 +1,10 @@
 /** Events in words for readers who do not know the fields: `arctic history`, `arctic status` and the audit report. */
 
+import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { SETS_PEER } from '../../src/vocabulary/peer-settings.ts';
+import { siteText } from '../../src/vocabulary/sites.ts';
 import type { AnyEvent, Entry, Evidence } from '../envelope.ts';
 import { addsRoute } from '../log/outline.ts';
-import { choiceSuffix } from '../net/route-choice.ts';
-import { SETS_PEER } from '../peer-settings.ts';
-import { siteText } from '../sites.ts';
 import { describeEvent, isId, type NameOf, printable } from './describe.ts';
 
 /** The fields of a thing that an event changed; null where the thing did not exist. */

@@ -1,7 +1,8 @@
 /** Uplinks and paths in words. Events, the CLI and the console share them. */
+
+import { type Declared, uplinksOf } from '../../src/vocabulary/net/uplinks.ts';
 import type { EventData } from '../catalogue.ts';
 import { figureText } from '../line-test.ts';
-import { type Declared, uplinksOf } from '../net/uplinks.ts';
 import { megabitsText } from './throughput.ts';
 
 /** `wan1, wan2, lte0 (standby)`. */

@@ -1,6 +1,6 @@
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import type { AnyEvent } from '../envelope.ts';
 import type { LogReader } from '../log/contract.ts';
-import { timeOf } from './hlc.ts';
 
 /**
  * When an event happened, ms since the epoch. Its clock reading says so, save for what a host notes of itself: the readings of that

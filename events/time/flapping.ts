@@ -1,9 +1,9 @@
 /** Reads the events that the damper (src/agent/damper.ts) packed into summaries, as if the log held each of them. */
-import type { EventId, Position } from '../brand.ts';
+import type { EventId, Position } from '../../src/vocabulary/brand.ts';
+import { formatHlc } from '../../src/vocabulary/time/hlc.ts';
 import type { EventData } from '../catalogue.ts';
 import type { AnyEvent } from '../envelope.ts';
 import type { LogReader } from '../log/contract.ts';
-import { formatHlc } from './hlc.ts';
 
 /** The entity of the `flapping.*` events, and the key of the open summary in the log's `meta` table. */
 export const FLAPPING = 'flapping';

@@ -1,11 +1,11 @@
 /** The stretches of time about which a host's log says nothing reliable. */
 
-import type { Position } from '../brand.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { MIN_STEP_MS } from '../../src/vocabulary/time/wall-time.ts';
 import type { AnyEvent } from '../envelope.ts';
 import { type Log, type LogReader, RECORD_END } from '../log/contract.ts';
 import { lossesIn } from '../log/lost-events.ts';
 import { type DampedLog, occurredAt, openSummary, type Summary } from './flapping.ts';
-import { MIN_STEP_MS } from './wall-time.ts';
 
 /** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
 export type RunLog = DampedLog & Pick<LogReader, 'head'> & Partial<Pick<Log, 'writes'>>;

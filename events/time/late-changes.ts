@@ -1,14 +1,14 @@
 /** Late changes (two-times.ts) as an answer names them. */
 
+import type { Work } from '../../src/scheduling/slices.ts';
+import { setsRoutes } from '../../src/vocabulary/route-settings.ts';
+import type { LateChange, LateChanges } from '../../src/vocabulary/text/late-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { AnyEvent } from '../envelope.ts';
 import { isChecked } from '../gate/gate.ts';
 import { addsRoute } from '../log/outline.ts';
-import { setsRoutes } from '../route-settings.ts';
-import type { Work } from '../slices.ts';
 import { actorName, type NameOf } from '../text/describe.ts';
-import type { LateChange, LateChanges } from '../text/late-text.ts';
 import { tellEvent } from '../text/narration.ts';
-import { isoTime } from './hlc.ts';
 import { countOf, joinedAt, pagesOf, type Run, sinceJoining, type TimedLog, timesOf } from './two-times.ts';
 
 /** Changes that an answer names; the others are counted. */

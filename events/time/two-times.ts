@@ -3,13 +3,13 @@
  * on a host when that host's log stored it. Questions about authorship use the first time, questions about traffic and the kernel
  * the second. This module decides both, and finds the changes for which the choice matters.
  */
-import type { Hlc, PeerId, Position } from '../brand.ts';
+import type { Hlc, PeerId, Position } from '../../src/vocabulary/brand.ts';
+import type { Stream } from '../../src/vocabulary/stream.ts';
+import { endOfMs, timeOf } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { StoredEvent } from '../envelope.ts';
 import type { LogReader } from '../log/contract.ts';
-import type { Stream } from '../stream.ts';
 import { happenedAt } from './event-time.ts';
-import { endOfMs, timeOf } from './hlc.ts';
-import type { Moment } from './moment.ts';
 
 export type ChainLog = Pick<LogReader, 'chain' | 'chains'>;
 export type TimedLog = ChainLog & Pick<LogReader, 'origin' | 'recordedAt' | 'positionAt' | 'check'>;

@@ -1,9 +1,9 @@
 /** A host with nothing but a kernel, projections and the two reconcilers that write to it. */
 
-import { systemClock } from '../../events/clock.ts';
 import { createProjections } from '../../projections/runner.ts';
 import type { Kernel } from '../../src/kernel/contract.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
+import { systemClock } from '../../src/vocabulary/clock.ts';
 import { makeNetns, type Netns } from '../../test/kernel/netns.ts';
 import { History, peer } from '../../test/unit/projections/history.ts';
 import { MemoryLog } from '../../test/unit/projections/memory-log.ts';

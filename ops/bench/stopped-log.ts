@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../events/clock.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../../src/identity/peer-key.ts';
+import { systemClock, systemRandom } from '../../src/vocabulary/clock.ts';
 import type { LabAgent } from '../lab/lab.ts';
 
 /** Opens the log of a stopped agent for appending, with the agent's own key. */

@@ -1,9 +1,10 @@
 /** The sections of conditions.md: each row of the table of conditions, with the findings of its examples. */
-import { leadText, type Step } from '../../events/remedy.ts';
+
 import { examplesOf } from '../../fixtures/conditions.ts';
 import type { Condition } from '../../src/health/contract.ts';
 import { evaluate } from '../../src/health/evaluate.ts';
 import { CONDITIONS } from '../../src/health/table.ts';
+import { leadText, type Step } from '../../src/vocabulary/remedy.ts';
 
 /** Markdown would read these as emphasis or HTML. */
 const plain = (text: string): string => text.replaceAll(/[*<]/g, '\\$&');

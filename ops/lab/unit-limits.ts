@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { shellWord } from '../../events/text/shell-word.ts';
+import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
 import { arcticCommand } from './agent.ts';
 import { compileTool } from './build-tools.ts';
 

@@ -3,10 +3,10 @@ import { RULE_KEYS } from '../../cli/compose/access/spec.ts';
 import { nestFields, SERVICE_FIELDS, SITE_KEYS } from '../../cli/compose/spec.ts';
 import { NameField } from '../../events/catalogue/fields.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
-import { PROTOCOLS } from '../../events/net/route-choice.ts';
-import { PEER_SETTINGS } from '../../events/peer-settings.ts';
-import { ROUTE_SETTINGS } from '../../events/route-settings.ts';
-import type { Row } from '../../events/setting.ts';
+import { PROTOCOLS } from '../../src/vocabulary/net/route-choice.ts';
+import { PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
+import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
+import type { Row } from '../../src/vocabulary/setting.ts';
 
 const strict = { additionalProperties: false } as const;
 /** A `${NAME}` may stand where a number or a boolean is wanted. */

@@ -141,7 +141,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   },
   {
     name: 'audit-verify-accepts-a-changed-time',
-    file: 'events/audit/verify.ts',
+    file: 'src/audit/verify.ts',
     text: 'prefix.time !== timeText(body.hlc)',
     replacement: 'false',
     test: 'test/unit/events/audit-forgeries.test.ts',

@@ -1,6 +1,7 @@
 /** A policy as sets of flows. `decidingRule` asks for the rule of one flow, and this file for the flows of each rule. Pure. */
-import { type Bits, bitsOf } from '../../events/net/cidr.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import { type Bits, bitsOf } from '../../src/vocabulary/net/cidr.ts';
 import { type Box, nests, trafficOf } from '../effect/box.ts';
 import { BoxIndex } from '../effect/box-index.ts';
 import type { AccessPolicy, PolicyRule } from './policy.ts';

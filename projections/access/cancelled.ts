@@ -1,5 +1,5 @@
 /** Finds the `deny` rules that deny nothing, because `allow` rules match all their traffic. Pure. */
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 import { outside, regionOf } from '../effect/region.ts';
 import type { AccessRuleView, SitesView, Views } from '../views.ts';
 import { bitsOfAll, ruleBoxes, type SourcesOf, targetsOf, withSources } from './boxes.ts';

@@ -1,6 +1,6 @@
 /** The access rules with their sites and groups resolved. policy.ts defines their meaning. */
-import type { AccessTerms } from '../../events/access.ts';
-import type { Cidr, SiteId } from '../../events/brand.ts';
+import type { AccessTerms } from '../../src/vocabulary/access.ts';
+import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
 
 export interface PolicyRule extends Pick<AccessTerms, 'action' | 'protocol' | 'ports'> {
   /** That of the stored rule, `BRANCHES_APART`, or that of a route which is an exception to it. */

@@ -1,9 +1,9 @@
 /** Resolves the sites and groups of an access rule to networks. Pure. */
-import type { AccessEnd } from '../../events/access.ts';
-import type { Cidr, SiteId } from '../../events/brand.ts';
-import { withoutNetworks } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import type { AccessEnd } from '../../src/vocabulary/access.ts';
+import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
+import { withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import type { SitesView, SiteView } from '../views.ts';
 
 export const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];

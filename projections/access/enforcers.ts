@@ -1,7 +1,7 @@
 /** The hosts that must enforce the access rules. */
 import { CATALOGUE } from '../../events/catalogue.ts';
-import { supports } from '../../events/features.ts';
 import type { LogReader } from '../../events/log/contract.ts';
+import { supports } from '../../src/vocabulary/features.ts';
 import { namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
 import type { PeerView, Views } from '../views.ts';

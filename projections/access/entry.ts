@@ -1,8 +1,9 @@
 /** The policy for the clients of one entry, applied to sets of flows. Pure. */
-import type { SiteId } from '../../events/brand.ts';
-import type { Bits } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import type { Work } from '../../events/slices.ts';
+
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { SiteId } from '../../src/vocabulary/brand.ts';
+import type { Bits } from '../../src/vocabulary/net/cidr.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { nests } from '../effect/box.ts';
 import { BoxIndex } from '../effect/box-index.ts';
 import { inside, outside, type Region, regionOf } from '../effect/region.ts';

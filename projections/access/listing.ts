@@ -1,5 +1,5 @@
 /** The access rules as answers show them. */
-import type { AccessEnd, AccessTerms } from '../../events/access.ts';
+import type { AccessEnd, AccessTerms } from '../../src/vocabulary/access.ts';
 import type { SitesView, Views } from '../views.ts';
 import { KEEP_BRANCHES_APART } from './policy.ts';
 

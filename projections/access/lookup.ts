@@ -1,7 +1,7 @@
 /** The access rule that decides one connection, for `which`. Pure. */
-import type { PeerId } from '../../events/brand.ts';
-import { addressHex, familyOf } from '../../events/net/cidr.ts';
-import { protocolNumber } from '../../events/net/route-choice.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { addressHex, familyOf } from '../../src/vocabulary/net/cidr.ts';
+import { protocolNumber } from '../../src/vocabulary/net/route-choice.ts';
 import type { Question } from '../lookup.ts';
 import type { Views } from '../views.ts';
 import { EVERYWHERE } from './ends.ts';

@@ -2,12 +2,12 @@
  * The access policy: a new connection passes unless a `deny` matches it and no `allow` does. It concerns the traffic that a route or
  * the interface of a service takes, whether the service then carries it or not. Pure.
  */
-import { type AccessTerms, BRANCHES_APART } from '../../events/access.ts';
-import type { Cidr, SiteId } from '../../events/brand.ts';
-import { isHexIn, withoutNetworks } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { type Traffic, takesTraffic } from '../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../events/sites.ts';
+import { type AccessTerms, BRANCHES_APART } from '../../src/vocabulary/access.ts';
+import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
+import { isHexIn, withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { type Traffic, takesTraffic } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { commonParts } from '../desired/guarded-routes.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';

@@ -1,6 +1,6 @@
 /** The access rules that a host enforces, and what it knows about the senders. Pure. */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { isHexIn } from '../../events/net/cidr.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { isHexIn } from '../../src/vocabulary/net/cidr.ts';
 import { accessPolicy, type Opening } from '../access/policy.ts';
 import type { Views } from '../views.ts';
 import type { DesiredAccess, DesiredIptun } from './contract.ts';

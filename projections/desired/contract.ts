@@ -1,6 +1,6 @@
-import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
-import type { Choice } from '../../events/net/route-choice.ts';
-import type { RouteSites } from '../../events/sites.ts';
+import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
+import type { Choice } from '../../src/vocabulary/net/route-choice.ts';
+import type { RouteSites } from '../../src/vocabulary/sites.ts';
 import type { AccessPolicy } from '../access/contract.ts';
 
 /**

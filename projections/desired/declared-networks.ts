@@ -1,7 +1,7 @@
 /** The client networks of the cluster, as one entry sees them. Pure. */
-import type { PeerId } from '../../events/brand.ts';
-import { widerNetworks } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import type { PeerView } from '../views.ts';
 import { type Ends, namedExits } from './relevant.ts';
 

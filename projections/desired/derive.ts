@@ -1,5 +1,5 @@
-import type { PeerId } from '../../events/brand.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { sha256 } from '../digest.ts';
 import { DESIRED_NAMES } from '../projection-names.ts';
 import { matchesOf } from '../sites/matches.ts';

@@ -1,5 +1,5 @@
-import { addressHex, type Family, prefixLength } from '../../events/net/cidr.ts';
-import { type AnyChoice, portRanges, protocolNumber } from '../../events/net/route-choice.ts';
+import { addressHex, type Family, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { type AnyChoice, portRanges, protocolNumber } from '../../src/vocabulary/net/route-choice.ts';
 
 const hex = (value: number, bytes = 1): string => value.toString(16).padStart(2 * bytes, '0');
 

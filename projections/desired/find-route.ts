@@ -1,5 +1,5 @@
-import { addressHex, isHexIn, networkHex, prefixLength } from '../../events/net/cidr.ts';
-import { LINK_LOCAL, type Traffic } from '../../events/net/route-choice.ts';
+import { addressHex, isHexIn, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { LINK_LOCAL, type Traffic } from '../../src/vocabulary/net/route-choice.ts';
 import type { ClassHead, RouteClass, TableRoute } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
 import { keyOfTraffic } from './pieces.ts';

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { choiceText, isNarrowed } from '../../events/net/route-choice.ts';
+import { choiceText, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { sha256 } from '../digest.ts';
 import type { ClassRoute, DesiredServices, RouteClass, SortedClass } from './contract.ts';
 

@@ -1,7 +1,7 @@
-import { prefixLength } from '../../events/net/cidr.ts';
-import { type AnyChoice, choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
-import { sitesOfRoute } from '../../events/sites.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { type AnyChoice, choiceOf, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { sitesOfRoute } from '../../src/vocabulary/sites.ts';
 import type { RouteView } from '../views.ts';
 import {
   type ClassHead,

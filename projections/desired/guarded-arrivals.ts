@@ -1,8 +1,8 @@
 /** Finds the traffic that must reach an exit through Arctic, and the parts of it that a service with `direct` may bypass. Pure. */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { choiceOf, choiceText, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { prefixLength, widerNetworks, withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { choiceOf, choiceText, isNarrowed, isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { matchesOf } from '../sites/matches.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { Bypass, GuardedNetworks } from './contract.ts';

@@ -1,7 +1,7 @@
 /** Finds the networks at both ends of the services with `reject` that name a host as an exit, whether they run or not. Pure. */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { GuardedNetworks } from './contract.ts';
 import { bypassesOf, remoteNetworks } from './guarded-arrivals.ts';

@@ -1,6 +1,6 @@
 /** The traffic that a hub keeps, because a route covers one of its own networks. Pure. */
-import type { Cidr } from '../../events/brand.ts';
-import type { AnyChoice } from '../../events/net/route-choice.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import type { AnyChoice } from '../../src/vocabulary/net/route-choice.ts';
 import type { Prefixes, RouteClass } from './contract.ts';
 import { classKey, classOfRoute } from './firewall.ts';
 import type { LocalPart } from './local-networks.ts';

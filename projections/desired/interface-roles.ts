@@ -1,6 +1,6 @@
 /** Gives each interface of a host its role. Setup, `doctor`, the routes and the guard all ask here. Pure. */
-import { bitsOf, cidrOfBits, prefixLength } from '../../events/net/cidr.ts';
-import { overlaps } from '../../events/net/route-choice.ts';
+import { bitsOf, cidrOfBits, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { isInternalInterface, isPrivate, isTransit } from './site-networks.ts';
 
 /** `main`: the host's own traffic may take it. `policy`: it is in another table, or covers only a part of the internet. */

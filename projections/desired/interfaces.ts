@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { ServiceId } from '../../events/brand.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
 import type { DesiredInterface } from './contract.ts';
 import type { ServiceMarks } from './marks.ts';
 import type { Relevant } from './relevant.ts';

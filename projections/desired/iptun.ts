@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredIptun } from './contract.ts';
 import { markOf, NUMBERED } from './marks.ts';

@@ -1,6 +1,6 @@
 /** Finds the addresses that the entries of services with `keep_source` may show behind an exit. Pure. */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { type Bits, bitsOf } from '../../events/net/cidr.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { type Bits, bitsOf } from '../../src/vocabulary/net/cidr.ts';
 import { sha256 } from '../digest.ts';
 import type { Views } from '../views.ts';
 import { exitsOf, isCarried } from './relevant.ts';

@@ -1,12 +1,12 @@
 /** Decides which of the entry's own networks a route leaves alone. The kernel's rules, `which` and the previews all ask here. Pure. */
-import { prefixLength, widerNetworks } from '../../events/net/cidr.ts';
+import { prefixLength, widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import {
   type AnyChoice,
   destinationOf,
   isExcepted,
   isWithin,
   overlaps,
-} from '../../events/net/route-choice.ts';
+} from '../../src/vocabulary/net/route-choice.ts';
 import { declaredWithin, type Terms } from './declared-networks.ts';
 import { isPrivate, PRIVATE } from './site-networks.ts';
 

@@ -1,5 +1,5 @@
-import type { ServiceId } from '../../events/brand.ts';
-import { MOST_UPLINKS } from '../../events/net/uplinks.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
+import { MOST_UPLINKS } from '../../src/vocabulary/net/uplinks.ts';
 
 /** The kinds of marks that carry the number of a service, a peer or an uplink. src/rules/state.ts has all kinds. */
 export const NUMBERED = { service: 0x4100_0000, tunnel: 0x4120_0000, own: 0x41f0_0000 } as const;

@@ -1,5 +1,5 @@
 /** Keeps the pieces of one class of narrowed routes current. A change cuts only the routes with its prefixes again. */
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import type { Cell, Piece, RouteClass, SortedClass, TableRoute } from './contract.ts';
 import { addToSum } from './firewall-digest.ts';
 import { cutRivals } from './pieces.ts';

@@ -3,8 +3,8 @@
  * keeps those marks for as long as a flow runs. So a number stays with its owner, even if two ids have the same hash. Pure.
  */
 import { hash } from 'node:crypto';
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { MOST_UPLINKS } from '../../events/net/uplinks.ts';
+import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import { MOST_UPLINKS } from '../../src/vocabulary/net/uplinks.ts';
 import type { Views } from '../views.ts';
 import { BEFORE_UPLINKS, DIAL_NUMBER, NUMBER_MASK } from './marks.ts';
 import { exitsOf, type Relevant } from './relevant.ts';

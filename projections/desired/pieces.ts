@@ -6,9 +6,10 @@
  * belongs to the smallest cell around it. Within a cell each protocol and port has one winner or none. A range of ports becomes
  * aligned blocks of 1, 16, 256 and 4,096 ports, which is at most 104 pieces.
  */
-import { addressHex, type Family, networkHex, prefixLength } from '../../events/net/cidr.ts';
-import { destinationOf, isWithin, portRanges, protocolsOf } from '../../events/net/route-choice.ts';
-import type { Work } from '../../events/slices.ts';
+
+import type { Work } from '../../src/scheduling/slices.ts';
+import { addressHex, type Family, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { destinationOf, isWithin, portRanges, protocolsOf } from '../../src/vocabulary/net/route-choice.ts';
 import type { Cell, ClassHead, Piece, Reading, TableRoute } from './contract.ts';
 
 /** Cells have lengths in steps of so many bits. A rule has room for 16 lookups of smaller cells (NFT_RULE_MAXEXPRS). */

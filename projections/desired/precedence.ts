@@ -1,7 +1,7 @@
-import type { RouteKey } from '../../events/brand.ts';
-import { type Family, prefixLength } from '../../events/net/cidr.ts';
-import { isNarrowed, LINK_LOCAL } from '../../events/net/route-choice.ts';
-import { namesSites, type RouteSites } from '../../events/sites.ts';
+import type { RouteKey } from '../../src/vocabulary/brand.ts';
+import { type Family, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { isNarrowed, LINK_LOCAL } from '../../src/vocabulary/net/route-choice.ts';
+import { namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
 import type { Prefixes } from './local-networks.ts';
 
 /**

@@ -1,6 +1,6 @@
 /** Finds the remote networks that the configuration protects at a host, and those that it leaves open. Pure. */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { blockedFor } from '../sites/blocked.ts';
 import { matchesOf } from '../sites/matches.ts';
 import { hasDeparted } from '../sites/view.ts';

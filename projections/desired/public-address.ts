@@ -1,7 +1,7 @@
 /** Whether hosts at other sites can connect to an address. Pure. */
 import { isIP, isIPv6 } from 'node:net';
-import { splitAddress } from '../../events/net/address.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { isPrivate } from './site-networks.ts';
 
 /** RFC 6598 and RFC 7335: behind the NAT of a carrier. */

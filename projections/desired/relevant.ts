@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { PeerView, ServiceView, Views } from '../views.ts';
 
 /** The services that concern a host, oldest first. */

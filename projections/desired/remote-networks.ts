@@ -1,6 +1,6 @@
 /** The remote networks of an entry, as other programs of the host should see them. Pure. */
-import type { ServiceId } from '../../events/brand.ts';
-import { addressHex, withoutNetworks } from '../../events/net/cidr.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
+import { addressHex, withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
 import type { DesiredFirewall, TableRoute } from './contract.ts';
 import { rowsOf } from './route-table.ts';
 

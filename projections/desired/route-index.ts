@@ -1,7 +1,7 @@
-import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import { choiceOf, isNarrowed } from '../../events/net/route-choice.ts';
-import { namesSites, sitesOfRoute } from '../../events/sites.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { choiceOf, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { namesSites, sitesOfRoute } from '../../src/vocabulary/sites.ts';
 import { isForInternet } from '../sites/internet.ts';
 import { followsSites, matchesOfRoute } from '../sites/matches.ts';
 import type { RouteView, Views } from '../views.ts';

@@ -2,7 +2,7 @@
  * Routes by class, sorted by address, in blocks. A table is immutable, and its next version shares every block that did not
  * change. So a consumer finds the changes by comparing two versions, and may read one version over many turns.
  */
-import { addressHex } from '../../events/net/cidr.ts';
+import { addressHex } from '../../src/vocabulary/net/cidr.ts';
 import type { Addressed, Prefixes, RouteTable, SortedClass, StepHead } from './contract.ts';
 import { classKey, classOfRoute, compareRouteClasses } from './firewall.ts';
 import { addToSum } from './firewall-digest.ts';

@@ -1,5 +1,5 @@
 /** Finds the clients or servers of a host from its answer to `GET /v1/networks`, which every release gives. Pure. */
-import { isWithin } from '../../events/net/route-choice.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { type InterfaceFacts, type Role, rolesOf } from './interface-roles.ts';
 import type { LocalNetwork } from './local-networks.ts';
 import { hostNetwork, isInternalInterface, isPrivate, isTransit } from './site-networks.ts';

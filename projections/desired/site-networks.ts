@@ -1,9 +1,9 @@
 /** Classifies networks and the names of interfaces. Pure. */
 
-import { splitAddress } from '../../events/net/address.ts';
-import { checkNetwork, prefixLength } from '../../events/net/cidr.ts';
-import { authorityOf } from '../../events/net/endpoint.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { checkNetwork, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { authorityOf } from '../../src/vocabulary/net/endpoint.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { memoEach } from './memo.ts';
 
 /** RFC 1918 and RFC 4193. */

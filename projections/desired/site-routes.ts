@@ -2,9 +2,9 @@
  * The routes from the branches to all sites, at their exit. They differ only in the entry's own networks, so their tables share one
  * list of the sites' networks. A copy for each branch would grow with the square of the sites.
  */
-import type { Cidr, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../events/sites.ts';
+import type { Cidr, PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import type { RouteView, SitesView } from '../views.ts';
 import type { RouteTable, SortedClass, TableRoute } from './contract.ts';
 import { classKey, compareRouteClasses } from './firewall.ts';

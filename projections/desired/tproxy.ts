@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import type { PeerId } from '../../events/brand.ts';
-import { choiceOf, choiceSuffix } from '../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
 import { linkBetween, relaysOf } from '../sites/links.ts';
 import { matchesOf } from '../sites/matches.ts';
 import type { ServiceView, Views } from '../views.ts';

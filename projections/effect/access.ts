@@ -1,8 +1,9 @@
 /** The part of an effect that the access rules decide. Pure. */
-import type { AccessTerms } from '../../events/access.ts';
-import type { PeerId } from '../../events/brand.ts';
-import type { Fate } from '../../events/effect.ts';
-import type { Work } from '../../events/slices.ts';
+
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { AccessTerms } from '../../src/vocabulary/access.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Fate } from '../../src/vocabulary/effect.ts';
 import { type RuleBox, targetsOf, withSources } from '../access/boxes.ts';
 import { divide, type EntryPolicy, entryPolicy } from '../access/entry.ts';
 import { type AccessPolicy, type PolicyInput, type PolicyRule, policyOf } from '../access/policy.ts';

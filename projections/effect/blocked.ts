@@ -1,11 +1,11 @@
 /** Shows the networks that a gateway blocks as the routes of a service without an exit. Pure. */
 
-import type { Hlc, RouteKey } from '../../events/brand.ts';
-import type { Named } from '../../events/effect.ts';
-import { supports } from '../../events/features.ts';
-import { widerNetworks } from '../../events/net/cidr.ts';
-import { isNarrowed, overlaps } from '../../events/net/route-choice.ts';
-import { BLOCKED_NAME, PROTECTED_ID } from '../../events/sites.ts';
+import type { Hlc, RouteKey } from '../../src/vocabulary/brand.ts';
+import type { Named } from '../../src/vocabulary/effect.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { isNarrowed, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { BLOCKED_NAME, PROTECTED_ID } from '../../src/vocabulary/sites.ts';
 import type { ProtectedNetwork } from '../desired/contract.ts';
 import { UNDECLARED } from '../desired/declared-networks.ts';
 import { MAX_ROUTES, sortedBy } from '../desired/guarded-routes.ts';

@@ -1,5 +1,5 @@
-import type { Bits } from '../../events/net/cidr.ts';
-import { forEachOf, sorting, type Work } from '../../events/slices.ts';
+import { forEachOf, sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { Bits } from '../../src/vocabulary/net/cidr.ts';
 import { type Box, overlap } from './box.ts';
 
 /** Sorting costs about as much as this many scans. */

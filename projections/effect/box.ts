@@ -1,13 +1,13 @@
 /** Sets of flows: a network of clients, a network of servers, and some protocols and ports. Pure. */
-import type { Flows } from '../../events/effect.ts';
-import { type Bits, cidrOfBits, type Family } from '../../events/net/cidr.ts';
+import type { Flows } from '../../src/vocabulary/effect.ts';
+import { type Bits, cidrOfBits, type Family } from '../../src/vocabulary/net/cidr.ts';
 import {
   type AnyChoice,
   PROTOCOLS,
   portRanges,
   protocolNumber,
   protocolsOf,
-} from '../../events/net/route-choice.ts';
+} from '../../src/vocabulary/net/route-choice.ts';
 
 type Range = readonly [first: number, last: number];
 /** Sorted ranges of `PLACES` that do not overlap. */

@@ -2,7 +2,7 @@
  * Makes the preview of a change to the networks of sites cheap. Each branch has a route to every network of every site, and only the
  * routes near a changed network can take other traffic afterwards. Pure.
  */
-import { networkIndex } from '../../events/net/network-index.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { accessPolicy } from '../access/policy.ts';
 import { isForInternet } from '../sites/internet.ts';
 import type { SitesView, Views } from '../views.ts';

@@ -8,6 +8,7 @@
  * The access rules apply on top of that fate. The flows of changed access rules are followed too, unless their routes changed.
  */
 
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import {
   EFFECT_KINDS,
   type Effect,
@@ -15,9 +16,8 @@ import {
   type Fate,
   type FateChange,
   type Named,
-} from '../../events/effect.ts';
-import { MOST_HUBS } from '../../events/net/hubs.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+} from '../../src/vocabulary/effect.ts';
+import { MOST_HUBS } from '../../src/vocabulary/net/hubs.ts';
 import type { RuleBox } from '../access/boxes.ts';
 import { shares } from '../access/entry.ts';
 import { isDeliveredAtHub } from '../desired/hub-action.ts';

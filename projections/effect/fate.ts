@@ -1,5 +1,5 @@
 /** Compares two fates of the same traffic. Pure. */
-import type { EffectKind, Fate } from '../../events/effect.ts';
+import type { EffectKind, Fate } from '../../src/vocabulary/effect.ts';
 
 /** The hosts that the traffic passes after its entry. */
 const pathOf = ({ hops }: Fate): string =>

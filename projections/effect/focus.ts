@@ -1,7 +1,8 @@
 /** Makes a small change cheap in a large cluster: routes to other destinations cannot take the traffic of a changed one. Pure. */
-import { type Bits, bitsOf } from '../../events/net/cidr.ts';
-import { destinationOf } from '../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import { type Bits, bitsOf } from '../../src/vocabulary/net/cidr.ts';
+import { destinationOf } from '../../src/vocabulary/net/route-choice.ts';
 import { nests } from './box.ts';
 import { isSameRoute, isSameService, type RoutedRoute, type Routing } from './routing.ts';
 

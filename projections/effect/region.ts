@@ -1,5 +1,5 @@
 /** The flows of a box without those of its holes. A region is never empty, so it can stand for "some flow has this fate". Pure. */
-import { forEachOf, type Work } from '../../events/slices.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import { type Box, hasAddressesOf, intersection, overlap, withoutRanges } from './box.ts';
 import { BoxIndex } from './box-index.ts';
 

@@ -1,6 +1,6 @@
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import type { Hop, Named } from '../../events/effect.ts';
-import { supports } from '../../events/features.ts';
+import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import type { Hop, Named } from '../../src/vocabulary/effect.ts';
+import { supports } from '../../src/vocabulary/features.ts';
 import { operatorsRoutes } from '../access/policy.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';

@@ -2,9 +2,10 @@
  * The routes of one host as boxes. `which` asks for the route of one flow, and this file for the flows of one route. Both take the
  * order, the rivals and the exceptions from projections/desired, as the kernel's rules do. Pure.
  */
-import { bitsOf } from '../../events/net/cidr.ts';
-import { destinationOf, exceptionsOf } from '../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
+import { destinationOf, exceptionsOf } from '../../src/vocabulary/net/route-choice.ts';
 import { classKey, classOfRoute } from '../desired/firewall.ts';
 import { keptByClass } from '../desired/hub-networks.ts';
 import { type Coverage, type LocalPart, sparedBy } from '../desired/local-networks.ts';

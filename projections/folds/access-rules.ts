@@ -1,6 +1,6 @@
-import type { AccessTerms } from '../../events/access.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import type { AccessTerms } from '../../src/vocabulary/access.ts';
 import type { AccessNumbers, AccessRuleView } from '../views.ts';
 import { numberClass, RANK_STEP } from './routes.ts';
 import { compareStamps, type Stamp, timeOf } from './stamp.ts';

@@ -1,5 +1,5 @@
-import type { ClientId, EventId, PeerId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import type { ClientId, EventId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { AdmissionView, InvitationView } from '../views.ts';
 
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;

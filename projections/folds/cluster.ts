@@ -1,7 +1,7 @@
-import type { ClusterId, CustomerId, PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { timeOf as msOf } from '../../events/time/hlc.ts';
+import type { ClusterId, CustomerId, PeerId } from '../../src/vocabulary/brand.ts';
+import { timeOf as msOf } from '../../src/vocabulary/time/hlc.ts';
 import { sha256 } from '../digest.ts';
 import type { StampReader, StampWriter } from '../snapshots/snapshot-codec.ts';
 import type { ClusterView } from '../views.ts';

@@ -1,6 +1,6 @@
-import type { ClientId, LicenseId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { timeOf as msOf } from '../../events/time/hlc.ts';
+import type { ClientId, LicenseId } from '../../src/vocabulary/brand.ts';
+import { timeOf as msOf } from '../../src/vocabulary/time/hlc.ts';
 import { listDigest, rowDigest } from '../digest.ts';
 import type { StampReader, StampWriter } from '../snapshots/snapshot-codec.ts';
 import type { Collection, CredentialView } from '../views.ts';

@@ -1,4 +1,4 @@
-import type { RouteKey, ServiceId } from '../../events/brand.ts';
+import type { RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import type { RouteView } from '../views.ts';
 import type { ChangeWatcher, RouteReader } from './routes.ts';
 

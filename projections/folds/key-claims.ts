@@ -1,5 +1,5 @@
-import type { PeerId } from '../../events/brand.ts';
 import { isMadeOfKey } from '../../events/proof/peer-id.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { StampReader, StampWriter } from '../snapshots/snapshot-codec.ts';
 import { compareStamps, type Stamp } from './stamp.ts';
 

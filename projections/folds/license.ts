@@ -1,6 +1,6 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import { canonicalJson } from '../../events/proof/canonical.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { sha256 } from '../digest.ts';
 import type { LicenseDocumentView, UntrustedLicense } from '../views.ts';
 

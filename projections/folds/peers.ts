@@ -1,10 +1,10 @@
-import type { ClusterId, EventId, PeerId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { DEFAULT_PORTS } from '../../events/net/data-ports.ts';
-import { ADDED_PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../events/peer-settings.ts';
 import { mayBeKeyOf } from '../../events/proof/peer-id.ts';
-import { changedIn } from '../../events/setting.ts';
+import type { ClusterId, EventId, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
+import { DEFAULT_PORTS } from '../../src/vocabulary/net/data-ports.ts';
+import { ADDED_PEER_SETTINGS, type PeerSettings, SETS_PEER } from '../../src/vocabulary/peer-settings.ts';
+import { changedIn } from '../../src/vocabulary/setting.ts';
 import { listDigest, rowDigest } from '../digest.ts';
 import {
   dumpRegisters,

@@ -1,6 +1,6 @@
-import type { EventId, PeerId } from '../../events/brand.ts';
 import type { Claim } from '../../events/roles/claims.ts';
 import { cutOf, judgementOf, type Standing, standingOf, wasLimited } from '../../events/roles/standing.ts';
+import type { EventId, PeerId } from '../../src/vocabulary/brand.ts';
 
 /** The refused events of one member. */
 export interface Refusals {

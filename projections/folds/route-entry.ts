@@ -1,6 +1,6 @@
-import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import { type Choice, fullChoice } from '../../events/net/route-choice.ts';
+import type { Cidr, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { type Choice, fullChoice } from '../../src/vocabulary/net/route-choice.ts';
 import type { RouteView } from '../views.ts';
 import type { Registers } from './registers.ts';
 import { compareStamps, type Stamp } from './stamp.ts';

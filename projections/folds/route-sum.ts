@@ -1,4 +1,4 @@
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 import { rowDigest } from '../digest.ts';
 import type { RouteView } from '../views.ts';
 import type { RouteEntry } from './route-entry.ts';

@@ -1,11 +1,15 @@
-import type { Hlc, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { CHOICE_FIELDS, type Choice, choiceOf } from '../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, addedOfRoute } from '../../events/route-settings.ts';
-import { settingsIn } from '../../events/setting.ts';
-import { sitesOfRoute } from '../../events/sites.ts';
-import { atOnce, type Work } from '../../events/slices.ts';
+import { atOnce, type Work } from '../../src/scheduling/slices.ts';
+import type { Hlc, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { CHOICE_FIELDS, type Choice, choiceOf } from '../../src/vocabulary/net/route-choice.ts';
+import {
+  ADDED_ROUTE_SETTINGS,
+  type AddedRouteSettings,
+  addedOfRoute,
+} from '../../src/vocabulary/route-settings.ts';
+import { settingsIn } from '../../src/vocabulary/setting.ts';
+import { sitesOfRoute } from '../../src/vocabulary/sites.ts';
 import { listDigest } from '../digest.ts';
 import {
   dumpRegisters,

@@ -1,5 +1,5 @@
-import type { ServiceId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
 import {
   addedValues,
   failureActionOf,
@@ -7,7 +7,7 @@ import {
   RELEASED_FIELDS,
   SERVICE_FIELDS,
   type ServiceSettings,
-} from '../../events/service-settings.ts';
+} from '../../src/vocabulary/service-settings.ts';
 import { listDigest, rowDigest } from '../digest.ts';
 import {
   dumpRegisters,

@@ -1,5 +1,5 @@
-import type { ClientId, PeerId } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
+import type { ClientId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { StampReader, StampWriter } from '../snapshots/snapshot-codec.ts';
 import type { Collection, CredentialView } from '../views.ts';
 import { Credentials } from './credentials.ts';

@@ -1,10 +1,14 @@
-import type { Cidr, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { changedIn } from '../../events/setting.ts';
-import { ADDED_SITE_SETTINGS, type AddedSiteSettings, SETS_SITE } from '../../events/site-settings.ts';
-import { ALL_SITES } from '../../events/sites.ts';
-import { freeName } from '../../events/text/free-name.ts';
+import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
+import { changedIn } from '../../src/vocabulary/setting.ts';
+import {
+  ADDED_SITE_SETTINGS,
+  type AddedSiteSettings,
+  SETS_SITE,
+} from '../../src/vocabulary/site-settings.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { freeName } from '../../src/vocabulary/text/free-name.ts';
 import { pairKey } from '../sites/layout.ts';
 import type { BlockedNetwork, SiteLayout, SiteRecord } from '../views.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';

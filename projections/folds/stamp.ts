@@ -1,4 +1,4 @@
-import type { EventId, Hlc, PeerId } from '../../events/brand.ts';
+import type { EventId, Hlc, PeerId } from '../../src/vocabulary/brand.ts';
 
 /**
  * When and by whom something was written: the total order of the whole cluster's history. Two events never compare equal,
@@ -23,4 +23,4 @@ export const later = (a: Stamp | undefined, b: Stamp): Stamp =>
   a === undefined || compareStamps(b, a) > 0 ? b : a;
 
 /** Wall-clock part of a hybrid clock reading as RFC 3339 text in UTC. */
-export { timeText as timeOf } from '../../events/time/hlc.ts';
+export { timeText as timeOf } from '../../src/vocabulary/time/hlc.ts';

@@ -1,10 +1,11 @@
 /** The access rules in the history of a network: the ones that concern it, and the access that they leave of a route. */
-import { isAccessGroup } from '../../events/access.ts';
-import type { Cidr, ServiceId } from '../../events/brand.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
-import { bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
-import { type Choice, choiceOf, destinationOf, overlaps } from '../../events/net/route-choice.ts';
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import { isAccessGroup } from '../../src/vocabulary/access.ts';
+import type { Cidr, ServiceId } from '../../src/vocabulary/brand.ts';
+import { bitsOf, cidrOfBits } from '../../src/vocabulary/net/cidr.ts';
+import { type Choice, choiceOf, destinationOf, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { ruleBoxes } from '../access/boxes.ts';
 import { divide, entryPolicy } from '../access/entry.ts';
 import type { AccessPolicy } from '../access/policy.ts';

@@ -1,11 +1,11 @@
 /** The recent changes of the configuration, as one host received them. */
 
-import type { Position } from '../../events/brand.ts';
 import type { Entry, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
 import { Fold } from '../fold.ts';
 import { applyChange } from './change.ts';
 import { eventAt, type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';

@@ -1,13 +1,13 @@
 /** The lost writes and the periods of traffic, for an annotated report. */
 
-import type { Annotator } from '../../events/audit/contract.ts';
-import type { Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { isVoid, WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
 import { labelOf } from '../../events/text/narration.ts';
-import { momentOf, utcText } from '../../events/time/moment.ts';
 import { upcast } from '../../events/upcast.ts';
+import type { Annotator } from '../../src/audit/contract.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { isVoid, WRITE_OUTCOMES } from '../../src/vocabulary/reasons/conflict.ts';
+import { momentOf, utcText } from '../../src/vocabulary/time/moment.ts';
 import { Fold } from '../fold.ts';
 import { contestedFields } from './explain.ts';
 import { type PeriodLog, periodsOf } from './periods.ts';

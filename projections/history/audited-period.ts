@@ -1,5 +1,5 @@
 /** A period, with the facts that only an audit report needs. */
-import type { Period } from '../../events/time/period.ts';
+import type { Period } from '../../src/vocabulary/time/period.ts';
 
 export interface AuditedPeriod extends Period {
   /** The networks that have lost their route. */

@@ -1,6 +1,6 @@
 /** The events between two moments, by the things and the fields that they wrote. */
 import type { AnyEvent } from '../../events/envelope.ts';
-import { setsRoutes } from '../../events/route-settings.ts';
+import { setsRoutes } from '../../src/vocabulary/route-settings.ts';
 import { compareStamps } from '../folds/stamp.ts';
 import type { markOf } from './event-mark.ts';
 

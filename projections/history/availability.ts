@@ -1,5 +1,5 @@
 /** The availability of a site, from the outages and the records of its gateways. Pure. */
-import { isAgentEnd, problemOf } from '../../events/problems.ts';
+import { isAgentEnd, problemOf } from '../../src/vocabulary/problems.ts';
 import type { ClusterIncident } from '../verdict/story.ts';
 import { overlapOf, type Stretch, stretchOf } from './service-times.ts';
 

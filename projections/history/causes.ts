@@ -1,8 +1,9 @@
 /** Finds the event that caused a difference in a derived row. No event writes such a row, so an unclear cause stays unnamed. */
-import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
-import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
-import { namesSites } from '../../events/sites.ts';
+import type { PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { CHOICE_FIELDS } from '../../src/vocabulary/net/route-choice.ts';
+import { namesSites } from '../../src/vocabulary/sites.ts';
 import { namedExits } from '../desired/relevant.ts';
 import { compareStamps } from '../folds/stamp.ts';
 import { matchesOf } from '../sites/matches.ts';

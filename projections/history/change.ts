@@ -1,9 +1,9 @@
-import type { ChangeReader } from '../../events/audit/format.ts';
-import type { ClientId, PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import type { Forks } from '../../events/log/contract.ts';
-import { LAYOUT_TYPES } from '../../events/sites.ts';
 import { upcast } from '../../events/upcast.ts';
+import type { ChangeReader } from '../../src/audit/format.ts';
+import type { ClientId, PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
 import { FOLD_VERSION, Fold } from '../fold.ts';
 import { namesIn } from '../names.ts';
 

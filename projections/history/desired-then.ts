@@ -1,6 +1,7 @@
 /** Compares the desired state at a past position with the states that the reconcilers had applied by then. */
-import type { PeerId, Position } from '../../events/brand.ts';
-import { inSlices, type Work } from '../../events/slices.ts';
+
+import { inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
 import type { DesiredName } from '../desired/contract.ts';
 import { DESIRED_NAMES, deriveServices, deriving, digesting } from '../desired/derive.ts';
 import { type EventSource, foldAt, type Past } from './past.ts';

@@ -1,8 +1,8 @@
-import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
-import type { Effect } from '../../events/effect.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { checkForm, isChecked } from '../../events/gate/gate.ts';
-import { forEachOf, inSlices, type Work } from '../../events/slices.ts';
+import { forEachOf, inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import type { Effect } from '../../src/vocabulary/effect.ts';
 import { routingWithBlocked } from '../effect/blocked.ts';
 import { effectOf, type Networks } from '../effect/effect.ts';
 import { withoutPeerNames } from '../effect/routing.ts';

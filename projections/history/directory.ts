@@ -1,13 +1,13 @@
 /** Names to ids and back, for the things that exist and those that only the log remembers. */
 
-import type { ClientId, Position, RouteKey, ServiceId } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { ADDS_ROUTE, addsRoute } from '../../events/log/outline.ts';
-import { nextSlice } from '../../events/slices.ts';
 import { bootstrapName, isId, type NameOf } from '../../events/text/describe.ts';
-import { nearest } from '../../events/text/suggest.ts';
+import { nextSlice } from '../../src/scheduling/slices.ts';
+import type { ClientId, Position, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { nearest } from '../../src/vocabulary/text/suggest.ts';
 import { Fold } from '../fold.ts';
 import { namesIn } from '../names.ts';
 import type { Views } from '../views.ts';

@@ -1,10 +1,11 @@
 /** The times in which a host had no working agent, or no reliable record. */
-import type { Position } from '../../events/brand.ts';
+
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { Work } from '../../events/slices.ts';
 import { gapBetween, lastBoundary, nextBoundary, type RunLog } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Cause } from '../../events/time/period.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Cause } from '../../src/vocabulary/time/period.ts';
 import type { Point } from './episodes.ts';
 
 export interface Downtime {

@@ -1,4 +1,3 @@
-import type { EventId, PeerId, Position, ServiceId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent, ArcticEvent, Entry } from '../../events/envelope.ts';
 import { typeOf } from '../../events/gate/gate.ts';
@@ -15,8 +14,9 @@ import {
   nextBoundary,
   type RunLog,
 } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { CAUSES } from '../../events/time/period.ts';
+import type { EventId, PeerId, Position, ServiceId } from '../../src/vocabulary/brand.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { CAUSES } from '../../src/vocabulary/time/period.ts';
 import type { DesiredName } from '../desired/contract.ts';
 import { timeOf } from '../folds/stamp.ts';
 import { namesIn } from '../names.ts';

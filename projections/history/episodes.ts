@@ -1,14 +1,15 @@
 /** The conditions that a host has recorded (src/agent/condition-record.ts), each from its beginning to its end. */
-import type { About } from '../../events/about.ts';
-import type { Position } from '../../events/brand.ts';
+
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
-import { deviationText } from '../../events/text/deviation-text.ts';
 import { gapBetween, lastBoundary, type RunLog } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { About } from '../../src/vocabulary/about.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { deviationText } from '../../src/vocabulary/text/deviation-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 
 export type EpisodeLog = RunLog & Pick<LogReader, 'positionAt'>;
 

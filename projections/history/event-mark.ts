@@ -1,5 +1,5 @@
-import type { EventId, PeerId, Position } from '../../events/brand.ts';
 import type { Actor, AnyEvent } from '../../events/envelope.ts';
+import type { EventId, PeerId, Position } from '../../src/vocabulary/brand.ts';
 import { timeOf } from '../folds/stamp.ts';
 
 /** The event behind a change, as much of it as a person asks for. */

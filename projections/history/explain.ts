@@ -1,10 +1,10 @@
-import type { EventId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { faultOf } from '../../events/gate/readable.ts';
-import { CHOICE_FIELDS } from '../../events/net/route-choice.ts';
-import { isVoid, WRITE_OUTCOMES, type WriteOutcome } from '../../events/reasons/conflict.ts';
 import { isPastEnd } from '../../events/roles/standing.ts';
-import { SERVICE_FIELDS } from '../../events/service-settings.ts';
+import type { EventId } from '../../src/vocabulary/brand.ts';
+import { CHOICE_FIELDS } from '../../src/vocabulary/net/route-choice.ts';
+import { isVoid, WRITE_OUTCOMES, type WriteOutcome } from '../../src/vocabulary/reasons/conflict.ts';
+import { SERVICE_FIELDS } from '../../src/vocabulary/service-settings.ts';
 import type { Fold } from '../fold.ts';
 import { PEER_FIELDS } from '../folds/peers.ts';
 import { ROUTE_FIELDS } from '../folds/routes.ts';

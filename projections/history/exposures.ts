@@ -2,16 +2,17 @@
  * The periods in which traffic went unencrypted because a change of routes or services took it out of a service that enters at this
  * host. The effect of the change (../effect) begins a period. It ends when routes take all of that traffic again.
  */
-import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
+
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
-import { bitsOf, isCidr } from '../../events/net/cidr.ts';
-import { SITE_TYPES } from '../../events/sites.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
-import { flowsText } from '../../events/text/effect-text.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Period } from '../../events/time/period.ts';
+import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { bitsOf, isCidr } from '../../src/vocabulary/net/cidr.ts';
+import { SITE_TYPES } from '../../src/vocabulary/sites.ts';
+import { flowsText } from '../../src/vocabulary/text/effect-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Period } from '../../src/vocabulary/time/period.ts';
 import { coverageOf } from '../desired/local-networks.ts';
 import { ALL_TRAFFIC, type Box, flowsOf } from '../effect/box.ts';
 import { BoxIndex } from '../effect/box-index.ts';

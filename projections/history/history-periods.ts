@@ -1,7 +1,8 @@
 /** The periods that belong to the history of a service or a network, and the peers that know them. */
-import type { Cidr } from '../../events/brand.ts';
+
 import type { NameOf } from '../../events/text/describe.ts';
-import type { Period } from '../../events/time/period.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import type { Period } from '../../src/vocabulary/time/period.ts';
 import type { Life } from './life.ts';
 import { type PeriodLog, type PeriodQuestion, periodsOf } from './periods.ts';
 import { endsEver } from './service-ends.ts';

@@ -1,11 +1,8 @@
 /** This host's local networks in the past, and the periods in which one took part of a route. Both come from `networks.changed`. */
-import type { Position } from '../../events/brand.ts';
+
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent, ArcticEvent } from '../../events/envelope.ts';
-import { supports } from '../../events/features.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { overlaps } from '../../events/net/route-choice.ts';
-import type { Work } from '../../events/slices.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import {
   type DampedLog,
@@ -14,9 +11,13 @@ import {
   unpackSummary,
   withoutRepeats,
 } from '../../events/time/flapping.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
-import { localLapse, type Period } from '../../events/time/period.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
+import { localLapse, type Period } from '../../src/vocabulary/time/period.ts';
 import type { LocalNetwork } from '../desired/local-networks.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import { createMerge } from './ordered-merge.ts';

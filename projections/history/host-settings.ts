@@ -1,10 +1,10 @@
 /** The settings with which this host's agent ran, from `agent.configured`. */
 
-import type { Position } from '../../events/brand.ts';
 import type { ArcticEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 
 type Log = Pick<LogReader, 'pages' | 'positionAt' | 'recordedAt'>;

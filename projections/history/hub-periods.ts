@@ -1,9 +1,10 @@
 /** One host's part of the question what happened to traffic at hubs: as an entry its exits, as a hub the periods of its own services. */
-import type { Position } from '../../events/brand.ts';
-import { forEachOf, inSlices, mapping, type Work } from '../../events/slices.ts';
+
 import type { NameOf } from '../../events/text/describe.ts';
-import type { Moment } from '../../events/time/moment.ts';
-import type { Period } from '../../events/time/period.ts';
+import { forEachOf, inSlices, mapping, type Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
+import type { Period } from '../../src/vocabulary/time/period.ts';
 import { namedExits } from '../desired/relevant.ts';
 import { type ExitUse, passedBack } from '../verdict/hubs.ts';
 import { withSitesOf } from '../verdict/onward-sites.ts';

@@ -1,5 +1,5 @@
-import { type Choice, choiceSuffix } from '../../events/net/route-choice.ts';
-import { ruleText } from '../../events/text/access-text.ts';
+import { type Choice, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { ruleText } from '../../src/vocabulary/text/access-text.ts';
 import type { DesiredIptun, ListedState, Prefixes } from '../desired/contract.ts';
 import { matchKey } from '../desired/precedence.ts';
 import type { ProjectionName, ReplayedState } from './replay.ts';

@@ -1,26 +1,17 @@
 /** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
 
 import ipaddr from 'ipaddr.js';
-import type { Cidr, Position, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { reasonOf } from '../../events/explanation.ts';
 import { isChecked, typeOf } from '../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { lossesIn } from '../../events/log/lost-events.ts';
 import { ADDS_ROUTE, addsRoute } from '../../events/log/outline.ts';
-import { familyOf, isCidr } from '../../events/net/cidr.ts';
-import { type Choice, choiceOf, destinationOf, isExcepted } from '../../events/net/route-choice.ts';
-import { setsRoutes } from '../../events/route-settings.ts';
-import { ALL_SITES, SITE_TYPES } from '../../events/sites.ts';
-import { forEachOf, mapping, sorting, type Work } from '../../events/slices.ts';
 import { actorName, type NameOf } from '../../events/text/describe.ts';
-import type { LateChanges } from '../../events/text/late-text.ts';
 import { type FieldChange, tellEvent } from '../../events/text/narration.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import { type DampedLog, dampedOf, withoutRepeats } from '../../events/time/flapping.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
-import type { Moment } from '../../events/time/moment.ts';
 import {
   endOf,
   inForceFrom,
@@ -30,6 +21,15 @@ import {
   startOf,
   timesOf,
 } from '../../events/time/two-times.ts';
+import { forEachOf, mapping, sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, Position, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { familyOf, isCidr } from '../../src/vocabulary/net/cidr.ts';
+import { type Choice, choiceOf, destinationOf, isExcepted } from '../../src/vocabulary/net/route-choice.ts';
+import { setsRoutes } from '../../src/vocabulary/route-settings.ts';
+import { ALL_SITES, SITE_TYPES } from '../../src/vocabulary/sites.ts';
+import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { listedRules, type ShownRule } from '../access/listing.ts';
 import { accessPolicy } from '../access/policy.ts';
 import { matchesTraffic } from '../desired/precedence.ts';

@@ -1,8 +1,9 @@
 /** Copied logs as a source of the cluster's past. The answers depend on nothing but those logs. */
-import type { Cidr } from '../../events/brand.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
 import { RECORD_END } from '../../events/log/contract.ts';
-import type { Span } from '../../events/time/moment.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import type { Span } from '../../src/vocabulary/time/moment.ts';
 import type { HostRecord, Source } from '../verdict/collect.ts';
 import { createDirectory } from './directory.ts';
 import { contestedFields } from './explain.ts';

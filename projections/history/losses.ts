@@ -1,8 +1,8 @@
 /** The departures of peers that a service depended on. They stop the service without any event about it. */
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
-import { peersIn, SETTINGS } from '../../events/service-settings.ts';
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import { peersIn, SETTINGS } from '../../src/vocabulary/service-settings.ts';
 import { compareStamps } from '../folds/stamp.ts';
 
 const DEPARTURES = ['peer.left', 'peer.removed'];

@@ -1,5 +1,5 @@
 import type { LogReader } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 
 /** The destinations and client networks of the whole history. Only their hosts know which of them are still protected. */
 export function* networksEverNamed(log: Pick<LogReader, 'pages'>): Work<ReadonlySet<string>> {

@@ -1,4 +1,4 @@
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 
 /** Merges lists of pages that are in order of position. A page may be empty. `add` takes another list while the merge runs. */
 export function createMerge<Step extends { readonly position: number }>() {

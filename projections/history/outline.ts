@@ -1,16 +1,16 @@
 /** The part of a past time that every member knows: who was there, and who changed what. */
 
-import type { Cidr, Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { isExplanation } from '../../events/explanation.ts';
 import { isChecked } from '../../events/gate/gate.ts';
-import { isVoid } from '../../events/reasons/conflict.ts';
-import { inSlices, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { tellEvent } from '../../events/text/narration.ts';
 import { gapBetween, lastBoundary } from '../../events/time/gaps.ts';
-import { endOfMs, isoTime, MAX_SKEW_MS, timeOf } from '../../events/time/hlc.ts';
-import type { Moment, Span } from '../../events/time/moment.ts';
+import { inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, Position } from '../../src/vocabulary/brand.ts';
+import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
+import { endOfMs, isoTime, MAX_SKEW_MS, timeOf } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment, Span } from '../../src/vocabulary/time/moment.ts';
 import { isLimited } from '../roles.ts';
 import type { Change, Focus, Outline } from '../verdict/collect.ts';
 import type { Roster } from '../verdict/roster.ts';

@@ -1,9 +1,9 @@
-import type { Hlc, Position } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { ReadFilter } from '../../events/log/contract.ts';
-import { inSlices, type Work } from '../../events/slices.ts';
 import { type ChainLog, lastOfChain, pagesOf, type Run } from '../../events/time/two-times.ts';
+import { inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
 import { Fold } from '../fold.ts';
 import type { Trusts } from '../folds/license.ts';
 import { type EventMark, markOf } from './event-mark.ts';

@@ -1,12 +1,8 @@
 /** The periods in which a host did not carry the services that enter there, or counted traffic on another way. Reads only the few events that bear on them. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Cidr, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { OUTAGE_EVENTS } from '../../events/problems.ts';
-import { sorting, type Work } from '../../events/slices.ts';
-import { MAX_NOTICE_MS } from '../../events/time/clock-steps.ts';
 import {
   type DampedLog,
   summariesAfter,
@@ -23,11 +19,15 @@ import {
   lastSignOfLife,
   type RunLog,
 } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
-import { countedLapse, type Lapse, lapseText, type Period } from '../../events/time/period.ts';
 import { timesOf } from '../../events/time/two-times.ts';
-import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
+import { sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, Position } from '../../src/vocabulary/brand.ts';
+import { OUTAGE_EVENTS } from '../../src/vocabulary/problems.ts';
+import { MAX_NOTICE_MS } from '../../src/vocabulary/time/clock-steps.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
+import { countedLapse, type Lapse, lapseText, type Period } from '../../src/vocabulary/time/period.ts';
+import type { Exits, Fault, Verdict } from '../../src/vocabulary/verdict.ts';
 import type { ServiceFacts } from '../verdict/facts.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
 import { faultOfPeriod, findingsOf, verdictFrom } from '../verdict/verdict.ts';

@@ -1,12 +1,12 @@
 /** The problems of one host in a past time, and its drift of traffic, as it recorded them. */
 
-import { supports } from '../../events/features.ts';
 import type { NameOf } from '../../events/text/describe.ts';
-import { isDrift } from '../../events/text/deviation-text.ts';
 import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
-import { CAUSES } from '../../events/time/period.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { isDrift } from '../../src/vocabulary/text/deviation-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
+import { CAUSES } from '../../src/vocabulary/time/period.ts';
 import { worstFirst } from '../verdict/incidents.ts';
 import { downtimesIn } from './downtimes.ts';
 import {

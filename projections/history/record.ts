@@ -1,13 +1,14 @@
 /** The part of a past time that only one host knows: its problems, its drift, and the changes of its own settings. */
-import type { Cidr, Position } from '../../events/brand.ts';
+
 import type { AnyEvent, ArcticEvent } from '../../events/envelope.ts';
-import { inSlices, sorting, type Work } from '../../events/slices.ts';
 import { describeEvent, printable } from '../../events/text/describe.ts';
-import { driftText } from '../../events/text/repair-text.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import { CALM_MS, surroundings } from '../../events/time/flapping.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Moment } from '../../events/time/moment.ts';
+import { inSlices, sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, Position } from '../../src/vocabulary/brand.ts';
+import { driftText } from '../../src/vocabulary/text/repair-text.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { Note } from '../verdict/story.ts';
 import { PASSES } from './drift-history.ts';
 import { lastStart, type Point, pointOf } from './episodes.ts';

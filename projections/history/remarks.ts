@@ -1,15 +1,15 @@
 /** The remarks on a change in any list: that it lost to another host's write, and that it took effect late. */
 
-import type { EventId, Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { SETS_PEER } from '../../events/peer-settings.ts';
-import { WRITE_OUTCOMES } from '../../events/reasons/conflict.ts';
-import { ADDED_SETTINGS } from '../../events/service-settings.ts';
 import type { NameOf } from '../../events/text/describe.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { isDelayed, joinedAt, type TimedLog, timesOf } from '../../events/time/two-times.ts';
+import type { EventId, Position } from '../../src/vocabulary/brand.ts';
+import { SETS_PEER } from '../../src/vocabulary/peer-settings.ts';
+import { WRITE_OUTCOMES } from '../../src/vocabulary/reasons/conflict.ts';
+import { ADDED_SETTINGS } from '../../src/vocabulary/service-settings.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { type EventSummary, summaryOf } from './drift-history.ts';
 import { type FieldOutcome, isConflict, rivalsOf } from './explain.ts';
 

@@ -1,8 +1,7 @@
 /** The drift that one host has repaired recently. */
-import type { Position } from '../../events/brand.ts';
+
 import type { AnyEvent, ArcticEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import {
   type DampedLog,
@@ -11,7 +10,9 @@ import {
   unpackSummary,
   withoutRepeats,
 } from '../../events/time/flapping.ts';
-import { isoTime, MAX_SKEW_MS } from '../../events/time/hlc.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { isoTime, MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import { type Culprit, PASSES } from './drift-history.ts';
 
 const MOST_REPAIRS = 50;

@@ -1,11 +1,11 @@
 /** The answers of `replay`, for an agent and for a copied log: a state or a difference, with the late changes that bear on it. */
 
-import { inSlices } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
-import type { LateChanges } from '../../events/text/late-text.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
-import type { Moment } from '../../events/time/moment.ts';
 import { type Basis, endOf, lateIn, type TimedLog, upTo } from '../../events/time/two-times.ts';
+import { inSlices } from '../../src/scheduling/slices.ts';
+import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { LocalNetwork } from '../desired/local-networks.ts';
 import { compareMoments } from './difference.ts';
 import { type NetworkLog, networksAt, networksBetween } from './host-networks.ts';

@@ -1,6 +1,6 @@
-import type { PeerId, Position } from '../../events/brand.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
-import { atOnce, inSlices, type Work } from '../../events/slices.ts';
+import { atOnce, inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
 import type { ListedState } from '../desired/contract.ts';
 import { deriving } from '../desired/derive.ts';
 import { Fold } from '../fold.ts';

@@ -1,9 +1,9 @@
 /** The names, memberships and ends of services that a log has seen, each dated by when its change was made. */
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { sorting, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
-import { isoTime, timeOf } from '../../events/time/hlc.ts';
+import { sorting, type Work } from '../../src/scheduling/slices.ts';
+import { isoTime, timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { compareStamps } from '../folds/stamp.ts';
 import { linkServices } from '../sites/links.ts';
 import { hasDeparted } from '../sites/view.ts';

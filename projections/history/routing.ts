@@ -1,12 +1,12 @@
 /** The answer of `which`: the route that takes some traffic on this host, now or by the state in force at a past moment. */
 
-import type { Position } from '../../events/brand.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
-import { setsRoutes } from '../../events/route-settings.ts';
-import { inSlices } from '../../events/slices.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
-import type { Moment } from '../../events/time/moment.ts';
 import { endOf, joinedAt, lateIn, sinceJoining, upTo } from '../../events/time/two-times.ts';
+import { inSlices } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { setsRoutes } from '../../src/vocabulary/route-settings.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { AccessLookup } from '../access/lookup.ts';
 import { compareStamps } from '../folds/stamp.ts';
 import type { Lookup } from '../lookup.ts';

@@ -1,7 +1,7 @@
 /** The peers that have been entries and exits of services, and the crashes of an exit. */
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 
 type Log = Pick<LogReader, 'pages' | 'origin'>;
 

@@ -3,7 +3,7 @@
  * the entry's own record shows the service as carried, and no record of one of its ends says otherwise. A range only
  * clips the periods. Pure.
  */
-import { causeText, fateText } from '../../events/time/period.ts';
+import { causeText, fateText } from '../../src/vocabulary/time/period.ts';
 import type { Roster } from '../verdict/roster.ts';
 import type { AuditedPeriod } from './audited-period.ts';
 

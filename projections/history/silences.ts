@@ -1,12 +1,13 @@
 /** The times in which a host did not hear a peer (src/paths/silences.ts). They date the condition `peer-unreachable`. */
-import type { About } from '../../events/about.ts';
-import type { Position } from '../../events/brand.ts';
+
 import type { AnyEvent } from '../../events/envelope.ts';
-import { sorting, type Work } from '../../events/slices.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import { summariesAfter, unpackSummary } from '../../events/time/flapping.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+import { sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { About } from '../../src/vocabulary/about.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { indexSpans } from '../verdict/span-index.ts';
 import { distance, endOf, startOf } from '../verdict/spans.ts';
 import { type Episode, type EpisodeLog, lastStart, type Point, runEndAfter, timeOfEnd } from './episodes.ts';

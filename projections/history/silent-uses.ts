@@ -1,6 +1,6 @@
 /** The times in which an entry sent traffic to an exit that it did not hear. `on_failure` applies only seconds later, or not at all. */
-import type { Work } from '../../events/slices.ts';
-import type { Moment } from '../../events/time/moment.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { ExitUse } from '../verdict/hubs.ts';
 import { spanIndex } from '../verdict/span-index.ts';
 import { PROMPT_MS } from '../verdict/spans.ts';

@@ -1,14 +1,15 @@
 /** Tells a request by what it did to the sites, such as `site paris: +10.1.20.0/24`. Its first event seldom says that. */
-import type { PeerId, ServiceId } from '../../events/brand.ts';
+
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
-import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
-import type { Work } from '../../events/slices.ts';
 import { describeEvent, type NameOf, printable } from '../../events/text/describe.ts';
 import { labelOf, valueText } from '../../events/text/narration.ts';
-import { timeOf } from '../../events/time/hlc.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { Fold } from '../fold.ts';
 import { linkPriority } from '../sites/links.ts';
 import { hasDeparted } from '../sites/view.ts';

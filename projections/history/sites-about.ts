@@ -1,5 +1,5 @@
 import type { LogReader } from '../../events/log/contract.ts';
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
 
 /**
  * The sites that have ever had one of these gateways, or a network that passes this test. `changes` are the positions of the events

@@ -1,11 +1,12 @@
 /** The sites, their gateways and networks, the routes and the access rules, each with the time in which it was in force. */
-import { BRANCHES_APART } from '../../events/access.ts';
-import type { RouteKey, ServiceId } from '../../events/brand.ts';
+
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { choiceSuffix } from '../../events/net/route-choice.ts';
-import type { WordedRule } from '../../events/text/access-text.ts';
-import { timeOf } from '../../events/time/hlc.ts';
+import { BRANCHES_APART } from '../../src/vocabulary/access.ts';
+import type { RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
+import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import type { WordedRule } from '../../src/vocabulary/text/access-text.ts';
+import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { KEEP_BRANCHES_APART } from '../access/policy.ts';
 import { Fold } from '../fold.ts';
 import type { Stretch } from './service-times.ts';

@@ -2,7 +2,7 @@
  * The correction of a mistyped network takes that network out of its service for good, although nobody sends to it. The traffic that
  * was readable went to the intended network, which had no route until the correction. Pure.
  */
-import type { Period } from '../../events/time/period.ts';
+import type { Period } from '../../src/vocabulary/time/period.ts';
 
 /** A network that had a route for longer than this was probably in use. */
 const MAX_TYPO_MS = 3_600_000;

@@ -2,11 +2,11 @@
  * Clients go on sending to a network that has left its site, and the default route would take those packets unencrypted. So the other
  * sites' gateways block it until an operator releases it, or a site has it again. Pure.
  */
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { prefixLength } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
 import { hasDeparted, servedNetworks } from './view.ts';
 

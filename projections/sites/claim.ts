@@ -1,8 +1,8 @@
 /** The networks that a joining branch gets without a full member's word. Setup and the deciding member apply the same rules. Pure. */
-import { prefixLength } from '../../events/net/cidr.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import type { UsedNetwork } from '../../events/sites.ts';
-import { shellWord } from '../../events/text/shell-word.ts';
+import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import type { UsedNetwork } from '../../src/vocabulary/sites.ts';
+import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
 
 /** All networks of an office in a private range add up to this prefix at most. Modems and homes everywhere use 192.168.0.0/16. */
 const OFFICE_SIZES = { '10.0.0.0/8': 16, '172.16.0.0/12': 16, '192.168.0.0/16': 19, 'fc00::/7': 48 };

@@ -1,8 +1,8 @@
 /** A route for the internet never takes the networks of other sites. With a source it would outrank the routes to them. Pure. */
-import type { Cidr } from '../../events/brand.ts';
-import { prefixLength, widerNetworks } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import type { RouteSites } from '../../events/sites.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import { prefixLength, widerNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import type { RouteSites } from '../../src/vocabulary/sites.ts';
 import { isPrivate } from '../desired/site-networks.ts';
 
 interface Sides extends RouteSites {

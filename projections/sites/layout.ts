@@ -1,5 +1,5 @@
 /** The roles of the sites: the hub, its standby, and the branches with a direct link. Pure. */
-import type { SiteId } from '../../events/brand.ts';
+import type { SiteId } from '../../src/vocabulary/brand.ts';
 import type { SiteLayout } from '../views.ts';
 
 export const pairKey = (sites: readonly string[]): string => sites.toSorted().join(' ');

@@ -5,9 +5,9 @@
  *
  * Fallback exits lead one way: from a branch to the hub, and from both to the standby, which has none. So no packet can loop.
  */
-import type { PeerId, SiteId } from '../../events/brand.ts';
-import { type AnyChoice, isNarrowed, isWithin } from '../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../events/sites.ts';
+import type { PeerId, SiteId } from '../../src/vocabulary/brand.ts';
+import { type AnyChoice, isNarrowed, isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import type { RouteView, ServiceView, SiteLayout, SitesView, Views } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
 

@@ -1,6 +1,6 @@
 /** The clients that their site keeps local on purpose. Other sites refuse them, and that is no fault of a service. Pure. */
-import type { ServiceId } from '../../events/brand.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { hostCidr } from '../desired/local-networks.ts';
 import type { Views } from '../views.ts';
 import { isHub } from './layout.ts';

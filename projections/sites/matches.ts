@@ -2,10 +2,10 @@
  * The traffic of routes that name sites. Such a route stands for one match for each network of the site. A match is the route's own
  * row, key and number included, with both sides as addresses. Every reader of a route's traffic reads its matches. Pure.
  */
-import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { type AnyChoice, fullChoice } from '../../events/net/route-choice.ts';
-import { ALL_SITES, namesSites, type RouteSites } from '../../events/sites.ts';
+import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import { supports } from '../../src/vocabulary/features.ts';
+import { type AnyChoice, fullChoice } from '../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES, namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import type { PeerView, RouteView, SitesView, Views } from '../views.ts';

@@ -1,8 +1,8 @@
 /** The owner of each declared network: a site, or a peer that has client networks and is no gateway. Pure. */
 
-import type { PeerId } from '../../events/brand.ts';
-import { bitsOf } from '../../events/net/cidr.ts';
-import { LINK_LOCAL, overlaps } from '../../events/net/route-choice.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
+import { LINK_LOCAL, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import type { Views } from '../views.ts';
 import { hasDeparted } from './view.ts';
 

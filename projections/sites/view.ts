@@ -1,7 +1,7 @@
 /** Joins the stored facts of sites with their gateways. Pure. */
-import type { Cidr } from '../../events/brand.ts';
-import { changedIn } from '../../events/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
+import type { Cidr } from '../../src/vocabulary/brand.ts';
+import { changedIn } from '../../src/vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import type { BlockedNetwork, PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
 import { layoutAmong } from './layout.ts';
 

@@ -1,4 +1,4 @@
-import type { EventId, Hlc, PeerId } from '../../events/brand.ts';
+import type { EventId, Hlc, PeerId } from '../../src/vocabulary/brand.ts';
 import type { Registers } from '../folds/registers.ts';
 import type { Stamp } from '../folds/stamp.ts';
 

@@ -2,9 +2,9 @@ import { hash } from 'node:crypto';
 import { finished } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createDeflateRaw, deflateRawSync, inflateRaw, inflateRawSync } from 'node:zlib';
-import type { Position } from '../../events/brand.ts';
 import type { Log } from '../../events/log/contract.ts';
-import { calling, nextSlice } from '../../events/slices.ts';
+import { calling, nextSlice } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
 import { FOLD_VERSION, Fold } from '../fold.ts';
 import type { Trusts } from '../folds/license.ts';
 

@@ -3,11 +3,12 @@
  * making. They did not on a host that joined later or was cut off for long: its own newer events come first, and then one origin's
  * history after the other. For such stretches a second series holds states in the order of making.
  */
-import type { Hlc, Position } from '../../events/brand.ts';
+
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { Waypoint } from '../../events/log/contract.ts';
-import { inSlices } from '../../events/slices.ts';
 import { countOf, pagesOf, type Run } from '../../events/time/two-times.ts';
+import { inSlices } from '../../src/scheduling/slices.ts';
+import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
 import {
   advance,
   beginning,

@@ -1,8 +1,9 @@
 /** One table of stored states: its list, and the packing and unpacking of a state. */
-import type { Position } from '../../events/brand.ts';
+
 import type { Waypoint, WaypointStore, WriteQueue } from '../../events/log/contract.ts';
-import { calling, inSlices, nextSlice } from '../../events/slices.ts';
-import { ZERO_HLC } from '../../events/time/hlc.ts';
+import { calling, inSlices, nextSlice } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { ZERO_HLC } from '../../src/vocabulary/time/hlc.ts';
 import { FOLD_VERSION, Fold } from '../fold.ts';
 import type { FoldOptions, Past } from '../history/past.ts';
 import { packInTurns, unpack } from './snapshot.ts';

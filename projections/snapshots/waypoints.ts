@@ -1,8 +1,8 @@
-import type { Position } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { Log, Waypoint } from '../../events/log/contract.ts';
-import { inSlices, type Work } from '../../events/slices.ts';
-import { endOfMs, timeOf } from '../../events/time/hlc.ts';
+import { inSlices, type Work } from '../../src/scheduling/slices.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import type { Clock } from '../../src/vocabulary/clock.ts';
+import { endOfMs, timeOf } from '../../src/vocabulary/time/hlc.ts';
 import type { Trusts } from '../folds/license.ts';
 import {
   advance,

@@ -1,5 +1,5 @@
 /** Asks agents and copied logs for the replies about a past time. */
-import { driftText } from '../../events/text/repair-text.ts';
+import { driftText } from '../../src/vocabulary/text/repair-text.ts';
 import { evidenceOf } from './evidence.ts';
 import { storyOf } from './merge.ts';
 import type { Roster } from './roster.ts';

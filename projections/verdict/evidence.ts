@@ -1,5 +1,5 @@
 /** The one builder of the merge's input, from the members' replies about the present or the past. Pure. */
-import { utcText } from '../../events/time/moment.ts';
+import { utcText } from '../../src/vocabulary/time/moment.ts';
 import { type AnsweredService, olderAbout, verdictIn } from './older.ts';
 import { indexRoster, type Roster, type RosterIndex } from './roster.ts';
 import { DETECTION_SPREAD_MS, endOf } from './spans.ts';

@@ -4,7 +4,7 @@
  * answer of an older agent (older.ts).
  */
 import type { Gap } from '../../events/time/gaps.ts';
-import type { Fault } from '../../events/verdict.ts';
+import type { Fault } from '../../src/vocabulary/verdict.ts';
 import { exitsOf, namedExits } from '../desired/relevant.ts';
 import type { ServiceView, Views } from '../views.ts';
 

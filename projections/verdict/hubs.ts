@@ -1,6 +1,6 @@
 /** Joins the answers of an entry and its hubs: a fault at a hub counts while the entry sent the traffic there. Pure. */
-import { type Cause, isPartial, type Period } from '../../events/time/period.ts';
-import type { Verdict } from '../../events/verdict.ts';
+import { type Cause, isPartial, type Period } from '../../src/vocabulary/time/period.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
 import { spanIndex } from './span-index.ts';
 import type { Transit } from './transit.ts';
 import { faultOfPeriod, withFaults } from './verdict.ts';

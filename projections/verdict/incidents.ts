@@ -1,7 +1,7 @@
 /** Groups the conditions and the periods of one host by their first cause, as the table of problems says. Pure. */
-import { type Problem, problemOf } from '../../events/problems.ts';
-import { HEADLINES } from '../../events/text/deviation-text.ts';
-import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../events/time/period.ts';
+import { type Problem, problemOf } from '../../src/vocabulary/problems.ts';
+import { HEADLINES } from '../../src/vocabulary/text/deviation-text.ts';
+import { causeText, fateText, isPartial, type Lapse, lapseText } from '../../src/vocabulary/time/period.ts';
 import { indexRoster, type RosterIndex } from './roster.ts';
 import { indexSpans, spanIndex } from './span-index.ts';
 import {

@@ -1,6 +1,6 @@
 /** Finds the member at fault when members lose each other. Each end of a dead link blames the other, so one account cannot tell. Pure. */
 
-import { FURTHER_SUBJECTS, isAgentEnd, problemOf } from '../../events/problems.ts';
+import { FURTHER_SUBJECTS, isAgentEnd, problemOf } from '../../src/vocabulary/problems.ts';
 import type { Report } from './incidents.ts';
 import type { RosterIndex } from './roster.ts';
 import { spanIndex } from './span-index.ts';

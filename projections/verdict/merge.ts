@@ -2,8 +2,8 @@
  * Merges the accounts of the members into the incidents of the cluster. Each host's items are grouped by their first cause
  * (incidents.ts), and those reports by the member at fault. The table of problems says which incident explains which report. Pure.
  */
-import { FAULTS, type Fault, type Link, problemOf } from '../../events/problems.ts';
-import { CAUSES, type Cause, isPartial } from '../../events/time/period.ts';
+import { FAULTS, type Fault, type Link, problemOf } from '../../src/vocabulary/problems.ts';
+import { CAUSES, type Cause, isPartial } from '../../src/vocabulary/time/period.ts';
 import { faultsAtHubs } from './hubs.ts';
 import { type Draft, groupsOf, type Item, incidentOf, mayCause, type Report, worst } from './incidents.ts';
 import { lostPeers, witnessesOf } from './losses.ts';

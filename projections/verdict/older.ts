@@ -1,9 +1,9 @@
 /** Reads the answers of older agents. Those up to 1.7 send no verdict, and those up to 1.10 only the name of a condition's subject. */
-import type { About } from '../../events/about.ts';
-import { readStopReason } from '../../events/reasons/older.ts';
-import type { Measure } from '../../events/text/deviation-text.ts';
-import { countedFault } from '../../events/time/period.ts';
-import type { Verdict } from '../../events/verdict.ts';
+import type { About } from '../../src/vocabulary/about.ts';
+import { readStopReason } from '../../src/vocabulary/reasons/older.ts';
+import type { Measure } from '../../src/vocabulary/text/deviation-text.ts';
+import { countedFault } from '../../src/vocabulary/time/period.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
 import { planeFacts, reconcilerFacts } from './facts.ts';
 import type { RosterIndex } from './roster.ts';
 import type { Account } from './story.ts';

@@ -2,8 +2,8 @@
  * Every branch sends to every site through the hub, so the transits of a state grow with the square of the sites. A question about a
  * few of the hub's services needs only the sites to which they lead. Pure.
  */
-import type { ServiceId } from '../../events/brand.ts';
-import { ALL_SITES } from '../../events/sites.ts';
+import type { ServiceId } from '../../src/vocabulary/brand.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import type { Views } from '../views.ts';
 
 /** Views in which a route to all sites has fewer networks, and the same transits into these services. */

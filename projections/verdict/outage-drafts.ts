@@ -1,6 +1,6 @@
 /** Dates and words an outage, and infers the fate of the services whose entry is silent. Pure. */
-import { isAgentEnd } from '../../events/problems.ts';
-import { CAUSES, type Cause } from '../../events/time/period.ts';
+import { isAgentEnd } from '../../src/vocabulary/problems.ts';
+import { CAUSES, type Cause } from '../../src/vocabulary/time/period.ts';
 import type { Draft } from './incidents.ts';
 import { isIsolated, type Loss, lossesAround, othersIn, type Witnesses } from './losses.ts';
 import { type Outage, outagesOf } from './outages.ts';

@@ -1,5 +1,5 @@
 /** The members and the services of the cluster over time. Hosts record names, and the roster turns them into IDs and back. Pure. */
-import type { Lapse } from '../../events/time/period.ts';
+import type { Lapse } from '../../src/vocabulary/time/period.ts';
 import { distance, endOf, type Span, startOf } from './spans.ts';
 
 /** It existed, or was a member, for its span. A null `from` is any earlier time. */

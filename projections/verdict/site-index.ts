@@ -1,5 +1,5 @@
 /** Indexes the answers of a host and of the entries by site, for site-states.ts. Pure. */
-import type { Fault, Verdict } from '../../events/verdict.ts';
+import type { Fault, Verdict } from '../../src/vocabulary/verdict.ts';
 import { type SiteList, siteServiceIds } from './roster.ts';
 import type { ClusterIncident } from './story.ts';
 

@@ -1,6 +1,6 @@
 /** The present state of each site, as one host knows it. `status`, `doctor`, the metrics and the console print it. Pure. */
-import { problemOf } from '../../events/problems.ts';
-import { isPartial } from '../../events/time/period.ts';
+import { problemOf } from '../../src/vocabulary/problems.ts';
+import { isPartial } from '../../src/vocabulary/time/period.ts';
 import {
   type Gateway,
   indexSites,

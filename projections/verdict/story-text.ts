@@ -1,6 +1,6 @@
 /** The sentences of an incident of the cluster. */
-import { problemOf } from '../../events/problems.ts';
-import { lengthText } from '../../events/time/period.ts';
+import { problemOf } from '../../src/vocabulary/problems.ts';
+import { lengthText } from '../../src/vocabulary/time/period.ts';
 import { worstFirst } from './incidents.ts';
 import type { AffectedService, ClusterIncident } from './story.ts';
 

@@ -1,6 +1,6 @@
 /** The input and the output of `storyOf` (merge.ts). The input goes by ID, and the output adds the names. */
-import type { About } from '../../events/about.ts';
-import type { Lapse } from '../../events/time/period.ts';
+import type { About } from '../../src/vocabulary/about.ts';
+import type { Lapse } from '../../src/vocabulary/time/period.ts';
 import type { ExitUse, HubPeriod } from './hubs.ts';
 import type { Roster } from './roster.ts';
 import type { Span } from './spans.ts';

@@ -1,6 +1,6 @@
 /** The cluster's timeline: changes, incidents, drift and repairs in the order of time. Pure. */
-import { isAgentEnd, problemOf } from '../../events/problems.ts';
-import { causeText } from '../../events/time/period.ts';
+import { isAgentEnd, problemOf } from '../../src/vocabulary/problems.ts';
+import { causeText } from '../../src/vocabulary/time/period.ts';
 import type { Change, Collected, Focus } from './collect.ts';
 import { isUnrouted, type Merged, merge } from './merge.ts';
 import { indexRoster } from './roster.ts';

@@ -1,10 +1,10 @@
 /** Finds the services of hubs that carry the traffic of a service on. Pure. */
 
-import type { PeerId } from '../../events/brand.ts';
-import { type Bits, bitsOf } from '../../events/net/cidr.ts';
-import { MOST_HUBS } from '../../events/net/hubs.ts';
-import { destinationOf, isExcepted, isNarrowed } from '../../events/net/route-choice.ts';
-import { calling, isPause, sorting, type Work } from '../../events/slices.ts';
+import { calling, isPause, sorting, type Work } from '../../src/scheduling/slices.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { type Bits, bitsOf } from '../../src/vocabulary/net/cidr.ts';
+import { MOST_HUBS } from '../../src/vocabulary/net/hubs.ts';
+import { destinationOf, isExcepted, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { declaredAt, termsOf } from '../desired/declared-networks.ts';
 import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';

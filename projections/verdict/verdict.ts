@@ -6,8 +6,8 @@ import {
   FATES,
   isPartial,
   type Period,
-} from '../../events/time/period.ts';
-import type { Exits, Fault, Verdict } from '../../events/verdict.ts';
+} from '../../src/vocabulary/time/period.ts';
+import type { Exits, Fault, Verdict } from '../../src/vocabulary/verdict.ts';
 import type { ServiceFacts } from './facts.ts';
 import { stateOf, statusOf, verdictText } from './words.ts';
 

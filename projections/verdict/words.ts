@@ -1,6 +1,6 @@
 /** The status word, the console's state and the sentence of a verdict. */
-import { isPartial, lapseText } from '../../events/time/period.ts';
-import type { Fault, Verdict } from '../../events/verdict.ts';
+import { isPartial, lapseText } from '../../src/vocabulary/time/period.ts';
+import type { Fault, Verdict } from '../../src/vocabulary/verdict.ts';
 
 /** The faults are sorted, the gravest first. */
 type Basis = Pick<Verdict, 'faults' | 'exits' | 'waits_for'>;

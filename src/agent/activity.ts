@@ -1,6 +1,7 @@
 /** Tells whether the agent is idle. Its polls then read the kernel less often. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { LogReader } from '../../events/log/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 /** Without traffic and without an event. Gossip and the tunnel wait as long. */
 const IDLE_AFTER_MS = 60_000;

@@ -1,7 +1,7 @@
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { LogError } from '../../events/log/errors.ts';
-import { isoTime } from '../../events/time/hlc.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 
 const RETRY_MS = 1_000;
 /** Bounds the memory. Beyond it the oldest records are dropped, so the log still ends with the present state. */

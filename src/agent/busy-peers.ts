@@ -1,11 +1,12 @@
 /** Keeps gossip and the tunnel's probes at their full pace with the peers that have traffic. Tells gossip when the tunnel last heard each peer. */
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { recurring } from '../../events/recurring.ts';
+
 import type { TunnelEngine, TunnelStats } from '../engines/iptun/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 export interface BusyPeersDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { ensureCertificate, newCertificate, ownCertificatePaths } from '../identity/own-certificate.ts';
 import { readTlsFiles, type Settings, type TlsFiles } from '../settings.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /** Two polls and the unit's copy of the files (ops/systemd/account.sh) take 30 s at most. */
 const POLL_MS = 10_000;

@@ -5,13 +5,13 @@
 
 import { MOST_CHARACTERS } from '../../events/catalogue/condition.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { FURTHER_SUBJECTS } from '../../events/problems.ts';
-import { isDrift } from '../../events/text/deviation-text.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import { createWallTime, MIN_STEP_MS } from '../../events/time/wall-time.ts';
 import type { Finding } from '../health/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { FURTHER_SUBJECTS } from '../vocabulary/problems.ts';
+import { isDrift } from '../vocabulary/text/deviation-text.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { createWallTime, MIN_STEP_MS } from '../vocabulary/time/wall-time.ts';
 import { MIN_PAUSE_MS } from './time-watch.ts';
 
 /** An ordinary change passes through conditions that end sooner. Counted traffic is recorded at once. */

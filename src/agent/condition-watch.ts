@@ -1,10 +1,11 @@
 /** Evaluates the table of conditions while the agent runs, for the record. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { recurring } from '../../events/recurring.ts';
 import type { Finding } from '../health/contract.ts';
 import { evaluate } from '../health/evaluate.ts';
 import type { Facts } from '../health/facts.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { createConditionRecord } from './condition-record.ts';
 
 /** Deviations are looked at so often. Their facts cost nothing while there are none. */

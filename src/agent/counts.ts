@@ -1,8 +1,5 @@
 /** Wires the counts of traffic: payload from the engines, and bytes on the line from the kernel. */
 
-import { splitAddress } from '../../events/net/address.ts';
-import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
 import { memoEach } from '../../projections/desired/memo.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
@@ -14,6 +11,9 @@ import { addBytes, sumPayload } from '../measurements/counts/payload.ts';
 import type { PeerPlace } from '../measurements/counts/peer-places.ts';
 import { createUplinkShares } from '../measurements/counts/uplinks.ts';
 import { MARK } from '../rules/state.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
+import type { DataPort, DataPorts } from '../vocabulary/net/data-ports.ts';
+import { uplinksOf } from '../vocabulary/net/uplinks.ts';
 import type { Core } from './core.ts';
 import type { Peering } from './peering.ts';
 

@@ -2,13 +2,14 @@
  * Damps the recording of local events that keep recurring. They go into one summary, which is saved after each of them and
  * appended every few minutes. Nothing that acts on an outage reads these events, so failover is not delayed.
  */
-import type { EventId } from '../../events/brand.ts';
+
 import type { EventType } from '../../events/catalogue.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { MAX_DATA_BYTES } from '../../events/schema-check.ts';
 import { CALM_MS, type DampedLog, FLAPPING, openSummary, type Summary } from '../../events/time/flapping.ts';
+import type { EventId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 const REVIEW_MS = 60_000;
 /** 288 summaries a day, of about 8 KB for a peer with 50 services that flaps every minute. */

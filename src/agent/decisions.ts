@@ -1,11 +1,11 @@
 /** Wires the executor of commands, and the parts that issue commands by themselves. */
 
-import type { PeerId } from '../../events/brand.ts';
 import { createAnnouncement, isHeard } from '../commands/announcement.ts';
 import { createExecutor } from '../commands/execute.ts';
 import { createHeldExecutor } from '../commands/held-executor.ts';
 import { createLicenseWatch } from '../commands/license-watch.ts';
 import { createUplinkAnnouncement } from '../commands/uplink-announcement.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Enforcement } from './enforcement.ts';
 import type { Peering } from './peering.ts';

@@ -1,10 +1,7 @@
 /** Wires the desired state to the reconcilers, which make kernel and engines match it. */
 
-import type { Cidr, PeerId, ServiceId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import { outlineOf } from '../../events/log/outline.ts';
-import { calling } from '../../events/slices.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { createDesired } from '../desired-state/desired.ts';
 import { createFailover, type FailoverDeps } from '../desired-state/failover.ts';
@@ -21,6 +18,9 @@ import { createFailedOutcomes } from '../outcomes/failed.ts';
 import { createRecovery } from '../outcomes/recovery.ts';
 import { merged } from '../outcomes/runs.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
+import { calling } from '../scheduling/slices.ts';
+import type { Cidr, PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';

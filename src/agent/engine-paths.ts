@@ -1,11 +1,11 @@
 /** Wires the paths that both engines get: each with its own address, and with its share of a metered line. */
 import { isIP } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { createPathAddresses, type PathAddressDeps } from '../desired-state/path-addresses.ts';
 import { pathsPerUplink } from '../desired-state/paths.ts';
 import type { EnginePath } from '../engines/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { endsOfPath, uplinksOf } from '../vocabulary/net/uplinks.ts';
 import type { Core } from './core.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 import type { Uplinks } from './uplinks.ts';

@@ -1,5 +1,5 @@
 /** Starts the two data planes: the TCP engine, and the tunnel for all other protocols. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { nameOfService } from '../../projections/names.ts';
 import { registerTunnelMetrics } from '../engines/iptun/metrics.ts';
 import { registerTproxyMetrics } from '../engines/tproxy/metrics.ts';
@@ -8,6 +8,7 @@ import { usableCpus, usableMemory } from '../host/cgroup-limits.ts';
 import { createOwnServices } from '../host/firewall/own-services.ts';
 import type { Report } from '../paths/contract.ts';
 import { MARK } from '../rules/state.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import { startCounts } from './counts.ts';
 import type { Handover } from './handover.ts';

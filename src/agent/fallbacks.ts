@@ -1,7 +1,8 @@
 /** Wires the fallbacks for closed ports: the relay makes the tunnel's links, and the log gets each lasting switch. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { isFailing } from '../engines/contract.ts';
 import { createFallbackWatch, type FallbackUse } from '../paths/fallbacks.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Peering } from './peering.ts';

@@ -7,11 +7,12 @@
  * The agent cannot tell a stop from a restart. After a stop systemd closes both descriptors: the kernel then resets the connections
  * and removes the table.
  */
-import { supports } from '../../events/features.ts';
+
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
 import { UNDER_WAY_MS } from '../reconcilers/nftables/swap.ts';
 import { readInstalledVersion } from '../version.ts';
+import { supports } from '../vocabulary/features.ts';
 import type { Core } from './core.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
 import { createGapKeeper } from './gap-keeper.ts';

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { loadOrCreatePeerKey, readPeerKey, retirePeerKey } from '../identity/peer-key.ts';
 import type { Settings } from '../settings.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /**
  * The identity in the key file. A key whose database is gone is put aside: that peer has signed events it no longer remembers,

@@ -1,10 +1,6 @@
 /** Follows the host's inner networks (desired-state/inner-networks.ts), and remembers them across a boot. */
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
 import type { DefaultRoutes } from '../../projections/desired/contract.ts';
 import { serversOf } from '../../projections/desired/guarded-routes.ts';
 import { relevantServices } from '../../projections/desired/relevant.ts';
@@ -19,6 +15,10 @@ import {
   unroutedNetworks,
 } from '../desired-state/inner-networks.ts';
 import { observed } from '../desired-state/observed.ts';
+import type { Cidr, PeerId } from '../vocabulary/brand.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
+import { networkIndex } from '../vocabulary/net/network-index.ts';
+import { uplinksOf } from '../vocabulary/net/uplinks.ts';
 
 export interface InnerNetworkDeps {
   readonly memory: { get(): string | undefined; set(text: string): Promise<unknown> };

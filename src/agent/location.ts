@@ -1,8 +1,5 @@
 /** Keeps the recorded address of this peer true: announces a move, adopts the address of a NAT, and recognises a clone. */
 import { isDeepStrictEqual } from 'node:util';
-import { ArcticError } from '../../events/errors.ts';
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { calling } from '../../events/slices.ts';
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { decideAdoption } from '../commands/adoption.ts';
@@ -12,6 +9,9 @@ import { isMember } from '../commands/peers.ts';
 import type { Observed } from '../desired-state/contract.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 import { addressesOf, chooseAddress, findAddress, type HostAddress } from '../host/address.ts';
+import { calling } from '../scheduling/slices.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { formatAddress, splitAddress } from '../vocabulary/net/address.ts';
 import type { Core } from './core.ts';
 
 /** Lets the route follow a new address, and a burst of changed paths end. */

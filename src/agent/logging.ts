@@ -1,7 +1,7 @@
 import { fstatSync } from 'node:fs';
 import { type Logger, pino } from 'pino';
-import { type Clock, systemClock } from '../../events/clock.ts';
 import type { Settings } from '../settings.ts';
+import { type Clock, systemClock } from '../vocabulary/clock.ts';
 
 export interface LoggerOptions {
   readonly level: Settings['logLevel'];

@@ -1,10 +1,6 @@
 /** Follows the networks that this entry masquerades. Services with `keep_source` show their clients with the entry's own address. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Cidr } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { familyOf } from '../../events/net/cidr.ts';
-import { overlaps } from '../../events/net/route-choice.ts';
 import type { DesiredFirewall, DesiredTproxy } from '../../projections/desired/contract.ts';
 import { hasNeighbors } from '../../projections/desired/interface-roles.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
@@ -16,6 +12,10 @@ import type { HostPicture } from '../host/picture.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
 import { ownSources } from '../rules/tunnel/kept-plan.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { familyOf } from '../vocabulary/net/cidr.ts';
+import { overlaps } from '../vocabulary/net/route-choice.ts';
 
 export interface MasqueradeDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'watch'>;

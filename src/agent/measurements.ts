@@ -1,6 +1,5 @@
 /** Wires the measurements to the counters of the engines and the kernel. */
 import { join } from 'node:path';
-import type { RouteKey, ServiceId } from '../../events/brand.ts';
 import { listedKeys } from '../../projections/access/listing.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
@@ -9,6 +8,7 @@ import type { TproxyService } from '../engines/tproxy/contract.ts';
 import { createAccessCounts } from '../measurements/access/counts.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
 import { createMeasurements } from '../measurements/measurements.ts';
+import type { RouteKey, ServiceId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 

@@ -3,12 +3,9 @@
  * Containers get ever new interfaces, which it cannot pack, so their churn is absorbed here.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { PeerId } from '../../events/brand.ts';
 import { MAX_RECORDED } from '../../events/catalogue/networks.ts';
 import type { EventData } from '../../events/catalogue.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { inSlices } from '../../events/slices.ts';
 import { CALM_MS } from '../../events/time/flapping.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
@@ -16,6 +13,9 @@ import { type NetworkLog, writtenNetworks } from '../../projections/history/host
 import type { Views } from '../../projections/views.ts';
 import type { Desired, TakenNetwork } from '../desired-state/contract.ts';
 import { reviewNetworks } from '../desired-state/taken-networks.ts';
+import { inSlices } from '../scheduling/slices.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 type Recorded = EventData['networks.changed'];
 

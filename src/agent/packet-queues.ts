@@ -1,12 +1,12 @@
 /** Follows the packet queues of other programs. The kernel gives no notice when a program begins to serve one, so they are polled. */
 
-import type { Clock } from '../../events/clock.ts';
-import { recurring } from '../../events/recurring.ts';
 import type { Queued } from '../desired-state/contract.ts';
 import { observed } from '../desired-state/observed.ts';
 import { queuedTraffic } from '../host/firewall/queues.ts';
 import { createFirewallReader } from '../host/firewall/reader.ts';
 import type { Kernel } from '../kernel/contract.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 export interface QueueWatchDeps {
   readonly kernel: Pick<Kernel, 'nft' | 'rt' | 'otherFilters' | 'servedQueues' | 'watch'>;

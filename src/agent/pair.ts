@@ -1,13 +1,14 @@
 /** Gathers the readings of a gateway that has a partner, and asks the partner which sites it misses. */
-import type { PeerId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { recurring } from '../../events/recurring.ts';
+
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import type { Detours } from '../desired-state/contract.ts';
 import type { Gossip } from '../gossip/contract.ts';
 import type { Check } from '../health/evaluate.ts';
 import type { PairFacts } from '../health/facts.ts';
 import { createPairJudge } from '../health/pair.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 import type { Core } from './core.ts';
 
 export interface PairDeps extends Pick<Core, 'clock' | 'views' | 'identity'> {

@@ -1,13 +1,14 @@
 /** Wires the watch of the paths to the engines, the log and the metrics. */
-import type { PeerId } from '../../events/brand.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { endsOfPath } from '../../events/net/uplinks.ts';
+
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { createVisitor } from '../host/visit.ts';
 import { registerPathMetrics } from '../paths/metrics.ts';
 import { createPathWatch } from '../paths/watch.ts';
 import { MARK } from '../rules/state.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
+import { schemeOf } from '../vocabulary/net/endpoint.ts';
+import { endsOfPath } from '../vocabulary/net/uplinks.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 import type { Peering } from './peering.ts';

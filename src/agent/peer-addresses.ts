@@ -1,14 +1,14 @@
 /** Wires the resolver and the choice of each peer's address, which gossip, the relay and the tunnel share. */
 import { lookup } from 'node:dns/promises';
 import { readFile } from 'node:fs/promises';
-import { splitAddress } from '../../events/net/address.ts';
-import { calling } from '../../events/slices.ts';
 import { type AddressChoiceDeps, createAddressChoice } from '../desired-state/choose-address.ts';
 import { createWarnSeldom } from '../engines/tproxy/rate-limited-log.ts';
 import { createNameLookup, type NameLookupDeps } from '../host/names/lookup.ts';
 import { formatRemembered, parseRemembered } from '../host/names/remembered.ts';
 import { createResolver } from '../host/resolver.ts';
 import { sendMarked } from '../kernel/marked-datagram.ts';
+import { calling } from '../scheduling/slices.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 import type { Core } from './core.ts';
 
 export type PeerAddresses = ReturnType<typeof wirePeerAddresses>;

@@ -2,10 +2,8 @@
 
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { createCopies } from '../../events/audit/copies.ts';
-import type { PeerId } from '../../events/brand.ts';
-import { splitAddress } from '../../events/net/address.ts';
 import { createWitness } from '../../events/proof/witness.ts';
+import { createCopies } from '../audit/copies.ts';
 import { placeOf } from '../commands/announcement.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { createGossip, type GossipDeps, type GossipService } from '../gossip/gossip.ts';
@@ -20,6 +18,8 @@ import {
 } from '../kernel/marked-connector.ts';
 import { createStandbyExchange } from '../paths/standby-exchange.ts';
 import { MARK } from '../rules/state.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 import { watchBusyPeers } from './busy-peers.ts';
 import type { Core } from './core.ts';
 import { wireEnginePaths } from './engine-paths.ts';

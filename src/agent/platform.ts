@@ -1,7 +1,6 @@
 /** Everything that the agent takes from its host. test/simulation/cluster gives it another one, in virtual time. */
 
 import { hostname } from 'node:os';
-import { systemClock, systemRandom } from '../../events/clock.ts';
 import { openDatabase } from '../../events/log/schema.ts';
 import { listen } from '../api/server.ts';
 import { createTunnelEngine } from '../engines/iptun/engine.ts';
@@ -16,6 +15,7 @@ import { createKernel } from '../kernel/kernel.ts';
 import { openMarked } from '../kernel/marked-connector.ts';
 import { loadAddon } from '../native/addon.ts';
 import { loadRelayAddon } from '../native/relay/addon.ts';
+import { systemClock, systemRandom } from '../vocabulary/clock.ts';
 import { watchCertificate } from './certificate.ts';
 import { holdGapTable } from './gap-keeper.ts';
 import { boundHeapGrowth } from './heap.ts';

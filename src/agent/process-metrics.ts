@@ -1,8 +1,8 @@
 /** The metrics of the process. prom-client's sampler of the event loop would wake an idle agent many times a second. */
 import { createHistogram } from 'node:perf_hooks';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
-import type { Clock } from '../../events/clock.ts';
-import { recurring } from '../../events/recurring.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 /** The agent's polls run at these times anyway, so the delay of their timer is a free sample. */
 const SAMPLE_MS = 1_000;

@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import closeWithGrace from 'close-with-grace';
 import type { Logger } from 'pino';
-import { ArcticError, EXIT } from '../../events/errors.ts';
 import { mayPass } from '../host/requirements.ts';
 import { loadFault } from '../installation.ts';
 import { loadAddon } from '../native/addon.ts';
 import { readSettings } from '../settings.ts';
+import { ArcticError, EXIT } from '../vocabulary/errors.ts';
 import type { RunningAgent, StartOptions } from './agent.ts';
 import { type DescriptorStore, openDescriptorStore } from './descriptor-store.ts';
 import { boundHeapGrowth, returnFreedMemory } from './heap.ts';

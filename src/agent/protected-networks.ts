@@ -1,15 +1,15 @@
 /** Follows the networks that this host protects (desired-state/protected-networks.ts). The saved guard stores them. */
 
-import type { Cidr } from '../../events/brand.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
-import { RELEASE_TYPES } from '../../events/sites.ts';
 import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { configuredProtection } from '../../projections/desired/protection.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { observed } from '../desired-state/observed.ts';
 import { NOTHING_PROTECTED, protectedAfter } from '../desired-state/protected-networks.ts';
 import type { SavedProtection } from '../host/saved-guard.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import { RELEASE_TYPES } from '../vocabulary/sites.ts';
 
 export interface ProtectedNetworksDeps {
   readonly log: Pick<Log, 'read' | 'subscribe'>;

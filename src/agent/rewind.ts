@@ -1,13 +1,13 @@
 /** Replaces the event log by its rewound copy, between two runs of the agent. */
 import { existsSync, linkSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import { lockLog } from '../../events/log/lock.ts';
 import { writeRewound } from '../../events/log/rewind.ts';
 import { readSavedGuard, saveGuard } from '../host/saved-guard.ts';
 import { readPeerKey } from '../identity/peer-key.ts';
 import type { Settings } from '../settings.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
 
 const DATABASE = 'arctic.db';
 

@@ -6,12 +6,12 @@
 import { rmSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { EventData } from '../../events/catalogue.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { isRunning, lastBoundary, lastSignOfLife, type RunLog } from '../../events/time/gaps.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { settingsAt } from '../../projections/history/host-settings.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import { type MarkPaths, readMark, writeMark } from './alive-mark.ts';
 
 /** A crash is dated at most this much too early. */

@@ -1,8 +1,8 @@
 /** Runs the agent, and starts it again in the same process when gossip asks for a rewind of the log. */
 import type { Logger } from 'pino';
-import { ArcticError } from '../../events/errors.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import type { Settings } from '../settings.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { type RunningAgent, type StartOptions, startAgent } from './agent.ts';
 import type { Platform } from './platform.ts';
 import { asideOf, rewindLog } from './rewind.ts';

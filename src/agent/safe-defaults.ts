@@ -1,8 +1,8 @@
 /** Gives this host's settings that nobody chose their safe values, once, where that cuts no traffic. */
 
-import { calling } from '../../events/slices.ts';
 import type { OldDefault } from '../host/contract.ts';
 import { findOldDefaults } from '../host/old-defaults.ts';
+import { calling } from '../scheduling/slices.ts';
 import type { Core } from './core.ts';
 
 /** In the database's `meta`. A later change of the host's routes or rules must not switch a setting that was kept. */

@@ -1,10 +1,11 @@
 /** Keeps the kernel's numbers of peers and services from one run of the agent to the next. */
-import type { PeerId, Position, ServiceId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
+
 import type { Log } from '../../events/log/contract.ts';
-import { calling } from '../../events/slices.ts';
 import { NO_NUMBERS } from '../../projections/desired/numbers.ts';
 import type { NumberStore } from '../../projections/runner.ts';
+import { calling } from '../scheduling/slices.ts';
+import type { PeerId, Position, ServiceId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 
 const KEY = 'kernel.numbers';
 

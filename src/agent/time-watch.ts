@@ -2,12 +2,13 @@
  * Records the pauses of the agent and the steps of its wall clock. Between these events and the ends of a run, the log is evidence of
  * a live agent with a steady clock. A healthy agent records nothing.
  */
-import type { Position } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { recurring } from '../../events/recurring.ts';
-import { MIN_STEP_MS } from '../../events/time/wall-time.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { Position } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { MIN_STEP_MS } from '../vocabulary/time/wall-time.ts';
 
 /** The failover polls at the same times, so this watch adds no wake-up. */
 const TICK_MS = 1_000;

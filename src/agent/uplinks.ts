@@ -1,8 +1,5 @@
 /** Wires the routing of this host's uplinks, and the paths that follow from them. */
 import { isIPv6, type Socket } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { canonicalIp, type Declared, endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
 import { fullMembers, isLimited } from '../../projections/roles.ts';
 import { isMember } from '../commands/peers.ts';
@@ -13,6 +10,9 @@ import { formerUplinks, watchStranding } from '../host/stranding.ts';
 import { createUplinkRace } from '../host/uplink-race.ts';
 import { NO_UPLINKS, type OwnUplinks, type UplinkState } from '../reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
+import { canonicalIp, type Declared, endsOfPath, uplinksOf } from '../vocabulary/net/uplinks.ts';
 import type { Core } from './core.ts';
 
 export type Uplinks = Awaited<ReturnType<typeof wireUplinks>>;

@@ -1,10 +1,11 @@
 /** Hurries the control plane while flows or services wait for a link: they need a session with the peer, and its address. */
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { recurring } from '../../events/recurring.ts';
+
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import { exitsOf } from '../engines/tproxy/outages.ts';
 import type { GossipService } from '../gossip/gossip.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Location } from './location.ts';
 
 export interface WaitingFlowsDeps {

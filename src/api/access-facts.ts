@@ -1,8 +1,8 @@
-import { ruleText } from '../../events/text/access-text.ts';
 import { cancelledRules } from '../../projections/access/cancelled.ts';
 import { outdatedEnforcers } from '../../projections/access/enforcers.ts';
 import type { Views } from '../../projections/views.ts';
 import type { AccessFacts } from '../health/facts.ts';
+import { ruleText } from '../vocabulary/text/access-text.ts';
 
 export function accessFacts(views: Views): AccessFacts {
   if (views.accessRules().length === 0) return { tooOld: [], cancelled: [] };

@@ -1,11 +1,5 @@
-import type { PeerId } from '../../events/brand.ts';
 import { isKnownType } from '../../events/catalogue.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
 import { lossesIn } from '../../events/log/lost-events.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
-import { likenessOf } from '../../events/succession.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { ignoringLocks } from '../../projections/locks.ts';
@@ -27,6 +21,12 @@ import type {
   UplinkFacts,
 } from '../health/facts.ts';
 import { gatewayFacts } from '../health/gateways.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { supports } from '../vocabulary/features.ts';
+import { schemeOf } from '../vocabulary/net/endpoint.ts';
+import { likenessOf } from '../vocabulary/succession.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import { accessFacts } from './access-facts.ts';
 import type { ApiContext } from './context.ts';
 import { formerMemberFacts } from './former-members.ts';

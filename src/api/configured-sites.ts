@@ -1,10 +1,10 @@
 /** The part of the sites' answers that follows from the log alone, and so is also known for a past moment. */
 import type { Static } from 'typebox';
-import { changedIn } from '../../events/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../events/site-settings.ts';
 import { branchOf, linkServices, missingLinks } from '../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../projections/views.ts';
 import { requirePeer } from '../commands/peers.ts';
+import { changedIn } from '../vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../vocabulary/site-settings.ts';
 import type { ConfiguredSite, SiteLayout } from './schemas/sites.ts';
 
 export function shownLayout(views: Views): Static<typeof SiteLayout> | null {

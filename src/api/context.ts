@@ -8,17 +8,17 @@ import type {
   RawRequestDefaultExpression,
   RawServerDefault,
 } from 'fastify';
-import type { ClientId } from '../../events/brand.ts';
-import { isDryRun } from '../../events/dry-run.ts';
 import type { Actor } from '../../events/envelope.ts';
 import type { Log, LogReader } from '../../events/log/contract.ts';
-import { atOnce, type Work } from '../../events/slices.ts';
 import type { Directory } from '../../projections/history/directory.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { Views } from '../../projections/views.ts';
 import type { CommandRequest, Site } from '../commands/execute.ts';
 import type { Scope } from '../commands/scopes.ts';
 import type { Tokens } from '../identity/tokens.ts';
+import { atOnce, type Work } from '../scheduling/slices.ts';
+import type { ClientId } from '../vocabulary/brand.ts';
+import { isDryRun } from '../vocabulary/dry-run.ts';
 import type { CredentialUse } from './auth/credential-use.ts';
 import type { SeriesLimit } from './auth/member-metrics.ts';
 import type { Refusals } from './auth/refusals.ts';

@@ -1,9 +1,10 @@
 /** Gathers the facts about former members, for their health conditions. */
-import type { PeerId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
+
 import { isPastEnd, wasLimited } from '../../events/roles/standing.ts';
 import { isMember } from '../commands/peers.ts';
 import type { FormerMemberFacts } from '../health/facts.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 import type { ApiContext } from './context.ts';
 
 type Context = Pick<ApiContext, 'views' | 'log' | 'identity' | 'peerSide'>;

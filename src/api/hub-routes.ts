@@ -1,8 +1,9 @@
 /** The routes of the hub, or of its standby while the hub is down, against which the networks of a new branch are checked. */
-import type { PeerId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
+
 import type { InvitationView } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { supports } from '../vocabulary/features.ts';
 import type { ApiContext } from './context.ts';
 
 /**

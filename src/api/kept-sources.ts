@@ -1,6 +1,5 @@
 /** The reasons why a service with `keep_source` does not show its clients' addresses. */
-import { supports } from '../../events/features.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+
 import { conflictText, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
@@ -8,6 +7,8 @@ import { clientNetworks, segmentsOf, siteSegments } from '../../projections/desi
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import type { PeerView, ServiceView } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
+import { supports } from '../vocabulary/features.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { ApiContext } from './context.ts';
 
 /** Servers answer an address of their own LAN directly. A client network that only contains the LAN has its clients elsewhere. */

@@ -1,8 +1,6 @@
 /** The API's questions about the past, answered from a database without an agent. Nothing listens, and nothing is written. */
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify from 'fastify';
-import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { RECORD_END } from '../../events/log/contract.ts';
 import { LogError } from '../../events/log/errors.ts';
@@ -10,6 +8,8 @@ import { openLogReader } from '../../events/log/log.ts';
 import { createDirectory } from '../../projections/history/directory.ts';
 import { contestedFields, explainConflict } from '../../projections/history/explain.ts';
 import { foldAt } from '../../projections/history/past.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import type { LogContext } from './context.ts';
 import { driftEndpoints } from './handlers/drift.ts';
 import { createEventRows } from './handlers/event-rows.ts';

@@ -1,9 +1,10 @@
 /** Gathers the signs that the recorded address of this host no longer leads to it. */
-import { splitAddress } from '../../events/net/address.ts';
+
 import { limitedMembers } from '../../projections/roles.ts';
 import { contradicts } from '../commands/own-address.ts';
 import { requirePeer } from '../commands/peers.ts';
 import type { OwnAddressFacts } from '../health/facts.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 import type { ApiContext } from './context.ts';
 
 export function ownAddressFacts(context: ApiContext): OwnAddressFacts {

@@ -1,16 +1,16 @@
 /** The changes that an agent makes by itself and that only a full member may write. A limited member asks one. */
 
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { Actor } from '../../events/envelope.ts';
 import { REASON_HEADER } from '../../events/explanation.ts';
-import { newCorrelationId } from '../../events/ids.ts';
-import { calling } from '../../events/slices.ts';
 import { fullMembers, isLimited } from '../../projections/roles.ts';
 import { isHeard } from '../commands/announcement.ts';
 import type { Decision, DecisionContext } from '../commands/decision.ts';
 import { decideUpdatePeer } from '../commands/peers.ts';
 import { decideUpdateService } from '../commands/services.ts';
 import { decideSharedAddress } from '../commands/sites/shared-address.ts';
+import { calling } from '../scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { newCorrelationId } from '../vocabulary/ids.ts';
 import { answerOf } from './auth/forward.ts';
 import type { ApiContext } from './context.ts';
 

@@ -1,15 +1,16 @@
 /** Finds networks that the address routes of two-way services have left out. Pure. */
-import type { PeerId } from '../../events/brand.ts';
-import type { Deviation } from '../../events/deviation.ts';
-import { type Bits, bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
-import { destinationOf } from '../../events/net/route-choice.ts';
-import { namesSites } from '../../events/sites.ts';
+
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { isCarried } from '../../projections/desired/relevant.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import type { HubGap, ReverseGap, RouteGaps } from '../health/facts.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Deviation } from '../vocabulary/deviation.ts';
+import { type Bits, bitsOf, cidrOfBits } from '../vocabulary/net/cidr.ts';
+import { destinationOf } from '../vocabulary/net/route-choice.ts';
+import { namesSites } from '../vocabulary/sites.ts';
 
 /** The search runs with every health check, and compares routes in pairs. Beyond this many, a host's routes are not searched. */
 const MAX_ROUTES = 500;

@@ -1,9 +1,5 @@
 /** Compares the sites with their services, this host's LANs, and the clients that an exit has refused. Pure. */
 
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { bitsOf, cidrOfBits, isCidr } from '../../events/net/cidr.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
@@ -15,6 +11,10 @@ import type { Views } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 import type { ServiceClient } from '../measurements/contract.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
+import { bitsOf, cidrOfBits, isCidr } from '../vocabulary/net/cidr.ts';
+import { isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
 
 interface Host {
   readonly id: PeerId;

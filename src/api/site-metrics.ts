@@ -1,12 +1,12 @@
 /** The metrics by site. Only a full member keeps contact with every site, so only it reports their states. */
 import { Gauge } from 'prom-client';
-import type { PeerId } from '../../events/brand.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { linkServices } from '../../projections/sites/links.ts';
 import { traceFindings } from '../../projections/verdict/lost-sites.ts';
 import { rosterOf, type SiteList } from '../../projections/verdict/roster.ts';
 import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
 import { evaluate } from '../health/evaluate.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import { factsOf } from './conditions.ts';
 import type { ApiContext } from './context.ts';
 import { sitePresenter } from './handlers/sites.ts';

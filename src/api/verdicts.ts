@@ -1,13 +1,14 @@
 /** Gathers the running agent's facts about its services, and gives the present verdict on each. */
-import { isoTime } from '../../events/time/hlc.ts';
-import { countedFault, localLapse } from '../../events/time/period.ts';
-import type { Verdict } from '../../events/verdict.ts';
+
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import { membershipFacts, planeFacts, reconcilerFacts } from '../../projections/verdict/facts.ts';
 import { verdictOn } from '../../projections/verdict/verdict.ts';
 import type { ServiceView } from '../../projections/views.ts';
 import { absenceOf, isMember } from '../commands/peers.ts';
 import type { Path, ServicePaths } from '../desired-state/contract.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { countedFault, localLapse } from '../vocabulary/time/period.ts';
+import type { Verdict } from '../vocabulary/verdict.ts';
 import type { ApiContext } from './context.ts';
 import { deviationsByService } from './traffic/deviations.ts';
 

@@ -3,10 +3,10 @@
  * client's. A reset is an answer too, so no port has to be open.
  */
 import { isIPv6 } from 'node:net';
-import { addressHex, bitsOf, cidrOfBits } from '../../events/net/cidr.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { addressHex, bitsOf, cidrOfBits } from '../vocabulary/net/cidr.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 
 export interface Server {
   readonly address: string;

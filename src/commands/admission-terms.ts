@@ -1,17 +1,17 @@
 /** The role of a new member and the peer that it replaces, for an invitation and for `peers add` alike. */
 
-import type { Hlc, PeerId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
-import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
-import { atOnce } from '../../events/slices.ts';
 import { bootstrapName } from '../../events/text/describe.ts';
-import { freeName, looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import { hasLocks } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import { atOnce } from '../scheduling/slices.ts';
+import type { Hlc, PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { supports } from '../vocabulary/features.ts';
+import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
+import { freeName, looksReserved, shapeOf } from '../vocabulary/text/free-name.ts';
 import { requireEnforcing } from './access/old-agents.ts';
 import { clientNetworkEvents, requireClientNetworks } from './client-networks.ts';
 import type { AdmissionTerms } from './contract.ts';

@@ -1,10 +1,10 @@
 /** Decides whether a host behind NAT goes by the address at which members have reached it. */
 import { isIP } from 'node:net';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { supports } from '../../events/features.ts';
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
 import type { PeerView } from '../../projections/views.ts';
+import { supports } from '../vocabulary/features.ts';
+import { formatAddress, splitAddress } from '../vocabulary/net/address.ts';
+import { schemeOf } from '../vocabulary/net/endpoint.ts';
 import type { Sighting } from './contract.ts';
 import { decideMove } from './move.ts';
 import { isMember, MOST_ENDPOINTS } from './peers.ts';

@@ -1,8 +1,8 @@
-import type { ClientId, ClusterId, LicenseId, PeerId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { newClientId, newClusterId } from '../../events/ids.ts';
-import { type AnnouncedPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import type { ClientId, ClusterId, LicenseId, PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { newClientId, newClusterId } from '../vocabulary/ids.ts';
+import { type AnnouncedPorts, DEFAULT_PORTS } from '../vocabulary/net/data-ports.ts';
 import { namingEvents } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { applyForwardRules, portNews } from './peers.ts';

@@ -1,9 +1,9 @@
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import type { Work } from '../../events/slices.ts';
 import { linkBetween } from '../../projections/sites/links.ts';
 import type { Views } from '../../projections/views.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { decideAddRule, decideDeleteRule } from './access/rules.ts';
 import type { RuleSettings } from './access/terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';

@@ -1,6 +1,6 @@
-import type { Cidr } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { type Checked, checkInterface, checkNetwork, type Family } from '../../events/net/cidr.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { type Checked, checkInterface, checkNetwork, type Family } from '../vocabulary/net/cidr.ts';
 
 /** A network in canonical form; a fault is INVALID_CIDR at `pointer`, with the corrected CIDR where there is one. */
 export const networkCidr = (text: string, pointer: string): Cidr => taken(checkNetwork(text), pointer);

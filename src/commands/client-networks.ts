@@ -1,12 +1,13 @@
 /** The client networks of a peer, and the rules that they put on services with `keep_source`. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import type { ServiceSettings } from '../../events/service-settings.ts';
 import { clientNetworks } from '../../projections/desired/segments.ts';
 import { isReserved } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import type { ServiceSettings } from '../vocabulary/service-settings.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
 import { sameValue } from './same-value.ts';

@@ -1,7 +1,7 @@
-import type { ClusterId } from '../../events/brand.ts';
-import { ArcticError, clusterLocked } from '../../events/errors.ts';
 import { LONGEST_LEASE_MS } from '../../projections/folds/cluster.ts';
 import type { LockView, Views } from '../../projections/views.ts';
+import type { ClusterId } from '../vocabulary/brand.ts';
+import { ArcticError, clusterLocked } from '../vocabulary/errors.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { notBootstrapped, requireChangeable, requireLicense } from './gate.ts';
 

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 
 /** A member has reached this host at that IP address. */
 export interface Sighting {

@@ -1,9 +1,9 @@
-import type { ClientId, PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { newClientId } from '../../events/ids.ts';
 import { credentialName } from '../../projections/names.ts';
 import type { CredentialView, Views } from '../../projections/views.ts';
+import type { ClientId, PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { newClientId } from '../vocabulary/ids.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { requireLicense } from './gate.ts';

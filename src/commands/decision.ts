@@ -1,7 +1,7 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { Actor, AnyNewEvent } from '../../events/envelope.ts';
-import type { Ids } from '../../events/ids.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Ids } from '../vocabulary/ids.ts';
 
 /** What a decision may know besides the views. Everything in it is data or repeatable, so a decision is pure. */
 export interface DecisionContext {

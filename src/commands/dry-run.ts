@@ -1,13 +1,13 @@
-import type { Named } from '../../events/effect.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { RELEASE_TYPES } from '../../events/sites.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
 import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { routingWithBlocked, stillProtected, withRemembered } from '../../projections/effect/blocked.ts';
 import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { Named } from '../vocabulary/effect.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
+import { RELEASE_TYPES } from '../vocabulary/sites.ts';
 import { isStaged, stageViews } from './staged-views.ts';
 
 const OF_NETWORKS: readonly AnyNewEvent['type'][] = [

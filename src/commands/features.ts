@@ -1,6 +1,6 @@
-import { ArcticError } from '../../events/errors.ts';
-import { FEATURES, type Feature, supports } from '../../events/features.ts';
 import type { PeerView } from '../../projections/views.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { FEATURES, type Feature, supports } from '../vocabulary/features.ts';
 
 /** Refuses a feature unless all the peers that must act on it support it. `usedBy` names the things that have it already. */
 export function requireFeature(

@@ -1,7 +1,7 @@
-import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { type Choice, isNarrowed } from '../../events/net/route-choice.ts';
 import type { RouteView } from '../../projections/views.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
+import { type Choice, isNarrowed } from '../vocabulary/net/route-choice.ts';
 import { choiceData } from './narrowed-routes.ts';
 
 /**

@@ -1,7 +1,7 @@
-import type { ClientId, PeerId } from '../../events/brand.ts';
-import { ArcticError, clusterLocked } from '../../events/errors.ts';
 import { fullMembers, isLimited } from '../../projections/roles.ts';
 import type { CredentialView, LicenseDocumentView, Views } from '../../projections/views.ts';
+import type { ClientId, PeerId } from '../vocabulary/brand.ts';
+import { ArcticError, clusterLocked } from '../vocabulary/errors.ts';
 import type { DecisionContext } from './decision.ts';
 import { licenseStateAt } from './license-state.ts';
 

@@ -1,9 +1,10 @@
 /** A join unites two logs. Unless an operator asks for a merge, the new member's log must add nothing but that member. */
-import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import type { InventoryItem } from '../../events/inventory.ts';
-import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Views } from '../../projections/views.ts';
+import type { ClientId, PeerId, ServiceId } from '../vocabulary/brand.ts';
+import type { InventoryItem } from '../vocabulary/inventory.ts';
+import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
 
 export interface Guest {
   readonly peer_id: PeerId;

@@ -1,10 +1,10 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { FEATURES } from '../../events/features.ts';
-import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import type { Consent } from '../../events/roles/consent.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { FEATURES } from '../vocabulary/features.ts';
+import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
 import { requireTerms, type TermsCommand } from './admission-terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireBelonging, requireChangeable, requireLicense, requireUnexpired } from './gate.ts';

@@ -1,9 +1,9 @@
-import type { Clock } from '../../events/clock.ts';
 import type { Actor, ArcticEvent } from '../../events/envelope.ts';
-import { type Ids, newCorrelationId } from '../../events/ids.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { outlineOf } from '../../events/log/outline.ts';
 import type { Views } from '../../projections/views.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { type Ids, newCorrelationId } from '../vocabulary/ids.ts';
 import type { Executor } from './execute.ts';
 import { decideLicenseState } from './license.ts';
 import { type LicenseState, licenseStateAt, nextLicenseChange } from './license-state.ts';

@@ -1,5 +1,5 @@
-import { ArcticError } from '../../events/errors.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { copyLicense, refuseExpired } from './bootstrap.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireLicense } from './gate.ts';

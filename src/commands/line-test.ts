@@ -1,7 +1,7 @@
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
 import type { LineFigures } from '../../events/line-test.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import type { Decision } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { isMember } from './peers.ts';

@@ -1,16 +1,16 @@
 /** A locked service is out of its site's hands. The full member that decides a site's request enforces that. */
 
-import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { destinationOf } from '../../events/net/route-choice.ts';
-import { setsRoutes } from '../../events/route-settings.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { takesFrom, trafficOf } from '../../projections/locks.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { matchesOf, matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { PeerId, RouteKey, ServiceId } from '../vocabulary/brand.ts';
+import { destinationOf } from '../vocabulary/net/route-choice.ts';
+import { setsRoutes } from '../vocabulary/route-settings.ts';
 import { limitedRefusal } from './gate.ts';
 import { stageViews } from './staged-views.ts';
 

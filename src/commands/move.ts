@@ -1,6 +1,6 @@
-import { formatAddress, splitAddress } from '../../events/net/address.ts';
-import { schemeOf } from '../../events/net/endpoint.ts';
 import type { PeerView } from '../../projections/views.ts';
+import { formatAddress, splitAddress } from '../vocabulary/net/address.ts';
+import { schemeOf } from '../vocabulary/net/endpoint.ts';
 import type { Decision } from './decision.ts';
 import { MOST_ENDPOINTS } from './peers.ts';
 

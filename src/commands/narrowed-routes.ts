@@ -1,10 +1,11 @@
 /** An older agent ignores a narrowed route, and one that names a site. As an entry it would send that traffic unencrypted, and as an exit it would refuse it. */
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { type AnyChoice, type Choice, checkChoice, fullChoice } from '../../events/net/route-choice.ts';
+
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { narrowedRoutesText, ROUTE_FEATURES, type RouteFeature } from '../../projections/narrowed-routes.ts';
 import type { Views } from '../../projections/views.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { type AnyChoice, type Choice, checkChoice, fullChoice } from '../vocabulary/net/route-choice.ts';
 import { requireFeature } from './features.ts';
 
 type Ends = Parameters<typeof namedExits<string>>[0] & { readonly source_peer_id: string };

@@ -3,10 +3,6 @@
  * every command. Only new grants are judged: a stored overlap keeps working, and `doctor` names it.
  */
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { isWithin, overlaps } from '../../events/net/route-choice.ts';
-import type { Work } from '../../events/slices.ts';
-import { shellWord } from '../../events/text/shell-word.ts';
 import { conflictText, feedersIn, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
 import {
@@ -17,6 +13,10 @@ import {
   ownersIn,
 } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
+import type { Work } from '../scheduling/slices.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
+import { shellWord } from '../vocabulary/text/shell-word.ts';
 import type { DecisionContext } from './decision.ts';
 import { transactionOn } from './staged-views.ts';
 

@@ -1,9 +1,9 @@
 /** Decides whether the recorded address of this host is an operator's word, and whether it still leads here. */
 import { isIP } from 'node:net';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { splitAddress } from '../../events/net/address.ts';
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import { compareStamps } from '../../projections/folds/stamp.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 
 /**
  * The address that an operator has written for a peer, until its agent announces another or the peer is added anew. An admission

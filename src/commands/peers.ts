@@ -1,21 +1,21 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
-import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../../events/net/address.ts';
-import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS } from '../../events/net/data-ports.ts';
-import type { Scheme } from '../../events/net/endpoint.ts';
+import { namedExits } from '../../projections/desired/relevant.ts';
+import type { PeerView, Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError, type ErrorDetail } from '../vocabulary/errors.ts';
+import { ADDRESS_FORM, hasValidAddress, parseAddress } from '../vocabulary/net/address.ts';
+import { type AnnouncedPorts, type DataPorts, DEFAULT_PORTS } from '../vocabulary/net/data-ports.ts';
+import type { Scheme } from '../vocabulary/net/endpoint.ts';
 import {
   ADDED_PEER_SETTINGS,
   PEER_SETTINGS,
   type PeerSettings,
   SETS_PEER,
-} from '../../events/peer-settings.ts';
-import { HandshakeError, otherReason, peerReason } from '../../events/reasons/peer.ts';
-import { isDefault, settingsIn } from '../../events/setting.ts';
-import { namedExits } from '../../projections/desired/relevant.ts';
-import type { PeerView, Views } from '../../projections/views.ts';
+} from '../vocabulary/peer-settings.ts';
+import { HandshakeError, otherReason, peerReason } from '../vocabulary/reasons/peer.ts';
+import { isDefault, settingsIn } from '../vocabulary/setting.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';

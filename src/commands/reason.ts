@@ -1,9 +1,9 @@
-import type { PeerId } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { withReason } from '../../events/explanation.ts';
 import { isLimited } from '../../projections/roles.ts';
 import type { Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 
 /** An observation changes nothing, and a lease only brackets a change. Breaking another's lease is one. */
 const isChange = (event: AnyNewEvent): boolean =>

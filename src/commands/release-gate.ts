@@ -1,9 +1,9 @@
 /** Holds new event types back until every member reads them. Pure. */
 import type { EventType } from '../../events/catalogue.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { isOlder } from '../../events/features.ts';
 import { GATED_VERSION, NEW_EVENT_TYPES } from '../../events/release.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { isOlder } from '../vocabulary/features.ts';
 
 /** The members whose last announced version is before `version`. */
 export const outdatedMembers = (views: Pick<Views, 'peers'>, version = GATED_VERSION): readonly PeerView[] =>

@@ -1,14 +1,15 @@
 /** A rewind leaves a route only the traffic that it carries in both histories. Pure. */
-import type { RouteKey, ServiceId } from '../../events/brand.ts';
+
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { bitsOf } from '../../events/net/cidr.ts';
-import { choiceText, destinationOf, isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS } from '../../events/route-settings.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { type Box, contains, trafficOf } from '../../projections/effect/box.ts';
 import { matchesOfRoute } from '../../projections/sites/matches.ts';
 import type { RouteView, Views } from '../../projections/views.ts';
+import type { RouteKey, ServiceId } from '../vocabulary/brand.ts';
+import { bitsOf } from '../vocabulary/net/cidr.ts';
+import { choiceText, destinationOf, isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../vocabulary/route-settings.ts';
 import { choiceData } from './narrowed-routes.ts';
 
 const serviceOf = ({ data }: AnyEvent) => ('service_id' in data ? (data.service_id as ServiceId) : undefined);

@@ -1,11 +1,11 @@
 /** Makes the changes of a dropped history again that took a right away, so that dropping it gives no right back. */
 
-import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
-import { newEventId } from '../../events/ids.ts';
-import { bitsOf, isCidr } from '../../events/net/cidr.ts';
 import type { Views } from '../../projections/views.ts';
+import type { ClientId, PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { newEventId } from '../vocabulary/ids.ts';
+import { bitsOf, isCidr } from '../vocabulary/net/cidr.ts';
 import { repeatedRules } from './access/repeats.ts';
 import { decideWithdrawSecrets } from './credentials.ts';
 import type { DecisionContext } from './decision.ts';

@@ -1,13 +1,14 @@
 /** A new peer takes the place of an old one. Its services move by events of released types, so agents of any version follow. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
-import type { Work } from '../../events/slices.ts';
-import { likenessOf } from '../../events/succession.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { supports } from '../vocabulary/features.ts';
+import { likenessOf } from '../vocabulary/succession.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import type { Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';

@@ -2,13 +2,14 @@
  * A command also writes the settings that it names and that already have that value here. Another member may have changed one of them
  * without this host's knowledge, and the later write wins.
  */
-import type { PeerId } from '../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { LIMITED_EVENTS } from '../../events/roles/standing.ts';
-import type { Work } from '../../events/slices.ts';
 import { hasDeparted } from '../../projections/sites/view.ts';
 import type { Views } from '../../projections/views.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /** A script that repeats a command must leave a limited member most of its quota of events. */
 const MAX_QUOTA_USED = LIMITED_EVENTS / 10;

@@ -1,20 +1,20 @@
 /** The service for the other direction: it carries the traffic that the far site begins. */
 
-import type { ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { prefixLength, widerNetworks, withoutNetworks } from '../../events/net/cidr.ts';
-import { choiceText, destinationOf, isNarrowed, isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { addedValues } from '../../events/service-settings.ts';
-import { namesSites } from '../../events/sites.ts';
-import { isPause, type Work } from '../../events/slices.ts';
-import { shellWord } from '../../events/text/shell-word.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/segments.ts';
 import { isSiteService } from '../../projections/sites/links.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
+import { isPause, type Work } from '../scheduling/slices.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { prefixLength, widerNetworks, withoutNetworks } from '../vocabulary/net/cidr.ts';
+import { choiceText, destinationOf, isNarrowed, isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
+import { addedValues } from '../vocabulary/service-settings.ts';
+import { namesSites } from '../vocabulary/sites.ts';
+import { shellWord } from '../vocabulary/text/shell-word.ts';
 import { networkCidr } from './cidr.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';

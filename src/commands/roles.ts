@@ -1,13 +1,14 @@
 /** Limits a member, sets its reach, and makes it full again. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { MOST_UNDONE } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { LIMITED_EVENTS, type Role } from '../../events/roles/standing.ts';
 import { hasLocks } from '../../projections/locks.ts';
 import { fullMembers, unreviewedRefusals } from '../../projections/roles.ts';
 import { isHub } from '../../projections/sites/layout.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';

@@ -1,12 +1,16 @@
-import type { Cidr, RouteKey, ServiceId } from '../../events/brand.ts';
 import { MOST_ROUTES_AN_EVENT } from '../../events/catalogue/route.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { supports } from '../../events/features.ts';
-import { newRouteKey } from '../../events/ids.ts';
-import { familyOf, widerNetworks } from '../../events/net/cidr.ts';
-import { hasIpv6Twin, ipv6Twins } from '../../events/net/ipv6-twin.ts';
+import { isWide, type Prefixes } from '../../projections/desired/local-networks.ts';
+import { matchesOfRoute } from '../../projections/sites/matches.ts';
+import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
+import { mapping, type Work } from '../scheduling/slices.ts';
+import type { Cidr, RouteKey, ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { supports } from '../vocabulary/features.ts';
+import { newRouteKey } from '../vocabulary/ids.ts';
+import { familyOf, widerNetworks } from '../vocabulary/net/cidr.ts';
+import { hasIpv6Twin, ipv6Twins } from '../vocabulary/net/ipv6-twin.ts';
 import {
   type AnyChoice,
   CHOICE_FIELDS,
@@ -15,14 +19,14 @@ import {
   choiceText,
   destinationOf,
   isNarrowed,
-} from '../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings, type AddedRow } from '../../events/route-settings.ts';
-import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../../events/sites.ts';
-import { mapping, type Work } from '../../events/slices.ts';
-import { utcText } from '../../events/time/moment.ts';
-import { isWide, type Prefixes } from '../../projections/desired/local-networks.ts';
-import { matchesOfRoute } from '../../projections/sites/matches.ts';
-import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
+} from '../vocabulary/net/route-choice.ts';
+import {
+  ADDED_ROUTE_SETTINGS,
+  type AddedRouteSettings,
+  type AddedRow,
+} from '../vocabulary/route-settings.ts';
+import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../vocabulary/sites.ts';
+import { utcText } from '../vocabulary/time/moment.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireFeature } from './features.ts';

@@ -1,4 +1,4 @@
-import { ArcticError } from '../../events/errors.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 export const SCOPES = [
   'admin',

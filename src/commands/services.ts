@@ -1,7 +1,9 @@
 import { ulid } from 'ulid';
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError, type ErrorDetail } from '../../events/errors.ts';
+import { fullMembers } from '../../projections/roles.ts';
+import type { ServiceView, Views } from '../../projections/views.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { ArcticError, type ErrorDetail } from '../vocabulary/errors.ts';
 import {
   ADDED_SETTINGS,
   addedValues,
@@ -11,10 +13,8 @@ import {
   SETTINGS,
   type ServiceSettings,
   settingOf,
-} from '../../events/service-settings.ts';
-import { isDefault } from '../../events/setting.ts';
-import { fullMembers } from '../../projections/roles.ts';
-import type { ServiceView, Views } from '../../projections/views.ts';
+} from '../vocabulary/service-settings.ts';
+import { isDefault } from '../vocabulary/setting.ts';
 import { requireEnforcingEnds } from './access/old-agents.ts';
 import { interfaceCidr } from './cidr.ts';
 import { withKeptSource } from './client-networks.ts';

@@ -1,11 +1,12 @@
 /** A limited member may not give its traffic more of a link, or of another member's metered uplink, than a full member has. */
-import type { PeerId, ServiceId } from '../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
-import type { Work } from '../../events/slices.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { uplinksOf } from '../vocabulary/net/uplinks.ts';
 import { limitedRefusal } from './gate.ts';
 import { serviceOf } from './locks.ts';
 

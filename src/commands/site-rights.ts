@@ -1,15 +1,16 @@
 /** What the operator of a limited member may change: on that host its own facts, and through a full member its own services. */
-import type { PeerId, RouteKey, ServiceId } from '../../events/brand.ts';
+
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { destinationOf, isExcepted, isWithin } from '../../events/net/route-choice.ts';
-import { ALL_SITES, type RouteSites } from '../../events/sites.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
-import { looksReserved, shapeOf } from '../../events/text/free-name.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { PeerId, RouteKey, ServiceId } from '../vocabulary/brand.ts';
+import { destinationOf, isExcepted, isWithin } from '../vocabulary/net/route-choice.ts';
+import { ALL_SITES, type RouteSites } from '../vocabulary/sites.ts';
+import { looksReserved, shapeOf } from '../vocabulary/text/free-name.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
 import { requiringUnlocked } from './locks.ts';
 import { requirePeer } from './peers.ts';

@@ -2,14 +2,15 @@
  * A limited member may create the reverse of its service with `keep_source`, although that begins at the exit. A full member has
  * granted the networks that it leads to. The site cannot change it afterwards.
  */
-import type { PeerId } from '../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { destinationOf, isWithin, overlaps } from '../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { destinationOf, isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
 import { limitedRefusal } from './gate.ts';
 import { requirePeer } from './peers.ts';
 

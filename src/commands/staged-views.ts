@@ -1,14 +1,6 @@
-import type { Cidr, Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { type AnyChoice, choiceOf } from '../../events/net/route-choice.ts';
-import { SETS_PEER } from '../../events/peer-settings.ts';
-import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../../events/route-settings.ts';
-import { fieldsWrittenBy, routeWithoutAdded } from '../../events/service-settings.ts';
-import { SETS_SITE } from '../../events/site-settings.ts';
-import { type RouteSites, sitesOfRoute } from '../../events/sites.ts';
-import { isPause, type Work } from '../../events/slices.ts';
 import { pairKey } from '../../projections/sites/layout.ts';
 import { sitesView } from '../../projections/sites/view.ts';
 import type {
@@ -22,6 +14,14 @@ import type {
   SitesView,
   Views,
 } from '../../projections/views.ts';
+import { isPause, type Work } from '../scheduling/slices.ts';
+import type { Cidr, Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../vocabulary/brand.ts';
+import { type AnyChoice, choiceOf } from '../vocabulary/net/route-choice.ts';
+import { SETS_PEER } from '../vocabulary/peer-settings.ts';
+import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../vocabulary/route-settings.ts';
+import { fieldsWrittenBy, routeWithoutAdded } from '../vocabulary/service-settings.ts';
+import { SETS_SITE } from '../vocabulary/site-settings.ts';
+import { type RouteSites, sitesOfRoute } from '../vocabulary/sites.ts';
 
 /** Views as they will be once events that are decided on are in the log, for the next decision of the same transaction. */
 export interface StagedViews {

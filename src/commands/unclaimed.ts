@@ -2,9 +2,10 @@
  * The license is in every backup, so it admits nobody to a cluster. It suffices only to take over an unclaimed host: a new one that
  * has nothing to lose yet.
  */
-import type { PeerId } from '../../events/brand.ts';
-import { ArcticError } from '../../events/errors.ts';
+
 import type { Views } from '../../projections/views.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /** Long enough to install hosts in the evening and to connect them the next day. */
 export const UNCLAIMED_MS = 24 * 3_600_000;

@@ -1,8 +1,9 @@
 /** Announces the addresses of this host's uplinks, so that peers can dial each of them. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { PeerView } from '../../projections/views.ts';
 import type { UplinkState } from '../reconcilers/uplinks/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { isMember } from './peers.ts';
 import { decideAnnounceUplinks } from './uplinks.ts';
 

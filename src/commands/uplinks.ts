@@ -1,5 +1,6 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
+import type { PeerView } from '../../projections/views.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import {
   canonicalIp,
   canonicalUplink,
@@ -8,8 +9,7 @@ import {
   MOST_UPLINK_ADDRESSES,
   UPLINK_FIELDS,
   uplinksOf,
-} from '../../events/net/uplinks.ts';
-import type { PeerView } from '../../projections/views.ts';
+} from '../vocabulary/net/uplinks.ts';
 import type { Decision } from './decision.ts';
 import { requireFeature } from './features.ts';
 import { sameValue } from './same-value.ts';

@@ -1,5 +1,5 @@
-import type { Effect, EffectKind } from '../../events/effect.ts';
-import { EFFECT_WORDS, fateText, restLines, subjectText } from '../../events/text/effect-text.ts';
+import type { Effect, EffectKind } from '../vocabulary/effect.ts';
+import { EFFECT_WORDS, fateText, restLines, subjectText } from '../vocabulary/text/effect-text.ts';
 import { Badge } from './parts.tsx';
 
 const MAX_SHOWN = 20;

@@ -1,7 +1,7 @@
 /** The picture: a card for each site, a line for each direction between two sites, and a label for each pair. */
 
 import { useMemo } from 'preact/hooks';
-import { reachText } from '../../events/text/role-text.ts';
+import { reachText } from '../vocabulary/text/role-text.ts';
 import type { Network, Observations, Service, Site } from './answers.ts';
 import { Canvas, styleOf } from './canvas.tsx';
 import { counted, rateText, shortened, siteName } from './format.ts';

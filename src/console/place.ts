@@ -1,8 +1,8 @@
 /** The view as an address: everything after the `#`, so that a link shows a colleague the same. */
 
 import { useEffect, useState } from 'preact/hooks';
-import { isoTime } from '../../events/time/hlc.ts';
-import { calendarSpan, durationOf } from '../../events/time/moment.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { calendarSpan, durationOf } from '../vocabulary/time/moment.ts';
 import { queryText } from './api.ts';
 
 const KEYS = [

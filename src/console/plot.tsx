@@ -1,7 +1,7 @@
 /** One plot over time, with a line at each event. */
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { isoTime } from '../../events/time/hlc.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import type { LogEvent } from './answers.ts';
 import { useSession } from './session.ts';
 import type { Zone } from './zone.ts';

@@ -1,4 +1,4 @@
-import { leadText, placeText, type Step, stepsOf } from '../../events/remedy.ts';
+import { leadText, placeText, type Step, stepsOf } from '../vocabulary/remedy.ts';
 import { Copyable } from './parts.tsx';
 
 /** A step may come from another member. So only a plain call of one of these programs gets a button, and no shell syntax. */

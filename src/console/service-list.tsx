@@ -1,7 +1,7 @@
 /** The services beside the map: a table with the faults first, or the one that is selected. */
 
 import { useEffect, useRef } from 'preact/hooks';
-import { choiceSuffix } from '../../events/net/route-choice.ts';
+import { choiceSuffix } from '../vocabulary/net/route-choice.ts';
 import type { Network, Observations, Service } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';

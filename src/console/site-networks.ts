@@ -1,5 +1,5 @@
 /** The networks in a site's card. A hub's routes also name the networks of the sites that it connects. Pure. */
-import { isWithin } from '../../events/net/route-choice.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { Network, Site } from './answers.ts';
 
 export function networksOf(site: Site, { sites, services }: Network, most: number): readonly string[] {

@@ -1,8 +1,8 @@
 /** The bar of all events, with one or two marks to drag. */
 
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { isoTime } from '../../events/time/hlc.ts';
 import type { Entry } from '../../projections/verdict/timeline.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import type { Summary } from './answers.ts';
 import { counted } from './format.ts';
 import { useSession } from './session.ts';

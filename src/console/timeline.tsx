@@ -1,10 +1,10 @@
 /** The controls of the time, around the bar. */
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { isoTime } from '../../events/time/hlc.ts';
-import { calendarSpan, durationOf, MOMENT_SHAPE, momentText } from '../../events/time/moment.ts';
 import type { Collected } from '../../projections/verdict/collect.ts';
 import { timelineOf } from '../../projections/verdict/timeline.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { calendarSpan, durationOf, MOMENT_SHAPE, momentText } from '../vocabulary/time/moment.ts';
 import type { Network } from './answers.ts';
 import { messageOf } from './api.ts';
 import { KIND_NAMES, NOTABLE } from './format.ts';

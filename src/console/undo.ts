@@ -1,10 +1,10 @@
 /** The commands that undo a change. The console only shows them. */
 
 import { shellWord } from '../../cli/output/shell-word.ts';
-import { PEER_SETTINGS } from '../../events/peer-settings.ts';
-import { addedOfRoute, ROUTE_SETTINGS } from '../../events/route-settings.ts';
-import { SETTINGS } from '../../events/service-settings.ts';
-import { isDefault, type Row } from '../../events/setting.ts';
+import { PEER_SETTINGS } from '../vocabulary/peer-settings.ts';
+import { addedOfRoute, ROUTE_SETTINGS } from '../vocabulary/route-settings.ts';
+import { SETTINGS } from '../vocabulary/service-settings.ts';
+import { isDefault, type Row } from '../vocabulary/setting.ts';
 import type { Change, Site } from './answers.ts';
 
 function flag(name: string, value: unknown): string {

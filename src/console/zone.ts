@@ -1,6 +1,6 @@
 /** Times in UTC, or in the browser's zone. The address of a view always holds UTC. */
-import { isoTime } from '../../events/time/hlc.ts';
-import { type Moment, momentOf, utcText } from '../../events/time/moment.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { type Moment, momentOf, utcText } from '../vocabulary/time/moment.ts';
 
 export interface Zone {
   readonly isLocal: boolean;

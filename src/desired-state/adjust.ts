@@ -1,8 +1,5 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import type {
   DesiredName,
   DesiredServices,
@@ -10,6 +7,9 @@ import type {
   InnerNetwork,
   Protection,
 } from '../../projections/desired/contract.ts';
+import type { Cidr, PeerId } from '../vocabulary/brand.ts';
+import { networkIndex } from '../vocabulary/net/network-index.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { Detours, Queued } from './contract.ts';
 import type { KnownNetwork } from './inner-networks.ts';
 import { markOlder, markSpilling, withTunnels } from './tunneled-tcp.ts';

@@ -9,10 +9,10 @@
  */
 import { BlockList, isIPv6 } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
 import type { Resolver } from '../kernel/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import type { DataEndpoint, DataPort } from '../vocabulary/net/data-ports.ts';
 
 export type Resolved = Required<DataEndpoint>;
 

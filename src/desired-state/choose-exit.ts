@@ -1,5 +1,5 @@
 /** Chooses among the exits of a service. Pure. */
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Fault, Path, ServicePaths } from './contract.ts';
 
 /** The last fault of one data plane to one exit. */

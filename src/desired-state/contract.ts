@@ -1,8 +1,8 @@
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { DesiredName, DesiredState, TableRoute } from '../../projections/desired/contract.ts';
 import type { Covered, LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { TproxyHub } from '../engines/tproxy/contract.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 
 /** The state that kernel and engines must hold now. Reconcilers ask nothing else. */
 export interface Desired {

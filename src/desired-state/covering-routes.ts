@@ -1,9 +1,6 @@
 /** Finds the routes that cover a network of this host, and takes those networks out of the capture. */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Cidr, ServiceId } from '../../events/brand.ts';
-import { isNarrowed } from '../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
 import type { RouteClass, RouteTable, Spared, TableRoute } from '../../projections/desired/contract.ts';
 import {
   type Declared,
@@ -23,6 +20,9 @@ import {
 import { NarrowedRoutes } from '../../projections/desired/narrowed-routes.ts';
 import { addressesOf, pairChangedRoutes, RouteTableEditor } from '../../projections/desired/route-table.ts';
 import type { ServiceView } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { Cidr, ServiceId } from '../vocabulary/brand.ts';
+import { isNarrowed } from '../vocabulary/net/route-choice.ts';
 import type { CoveringRoute } from './contract.ts';
 
 export interface CoverageInputs {

@@ -1,6 +1,3 @@
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
-import { atOnce, inSlices, type Work } from '../../events/slices.ts';
 import type {
   DefaultRoutes,
   DesiredFirewall,
@@ -19,6 +16,9 @@ import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
+import { atOnce, inSlices, type Work } from '../scheduling/slices.ts';
+import type { Cidr, PeerId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
 import type { Desired, Detours, Observed, Queued } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';

@@ -1,6 +1,7 @@
 /** The exits that a service between sites avoids although they are not down yet. Pure. */
-import type { PeerId } from '../../events/brand.ts';
+
 import { isFailing, type Phase } from '../engines/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import { type Exits, nextOutage, type Outage, type Plane } from './choose-exit.ts';
 import type { Fault, ServicePaths } from './contract.ts';
 

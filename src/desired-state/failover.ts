@@ -1,14 +1,14 @@
 /** Chooses the exit of each service from the engines' measurements, and records every switch. */
 
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { type Recurring, recurring } from '../../events/recurring.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import type { DesiredTproxyService } from '../../projections/desired/contract.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { TunnelEngine, TunnelPeerStats } from '../engines/iptun/contract.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
+import { type Recurring, recurring } from '../scheduling/recurring.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
 import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';

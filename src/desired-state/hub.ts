@@ -3,8 +3,6 @@
  * This file decides for TCP and for `which`; src/rules/tunnel/transit.ts has the same rules for the tunnel. Pure.
  */
 
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import { isHexIn } from '../../events/net/cidr.ts';
 import type { DesiredFirewall, DesiredTproxy, RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../projections/desired/find-route.ts';
 import { classKey } from '../../projections/desired/firewall.ts';
@@ -13,6 +11,8 @@ import { keptByClass } from '../../projections/desired/hub-networks.ts';
 import { sourcesDigest } from '../../projections/desired/kept-sources.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Onward, TproxyHub } from '../engines/tproxy/contract.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import { isHexIn } from '../vocabulary/net/cidr.ts';
 import type { CoveringRoute } from './contract.ts';
 
 export function withKept(

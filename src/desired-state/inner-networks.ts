@@ -3,10 +3,6 @@
  * internet. So they are remembered, and the guard keeps decrypted packets to them off the uplinks. Pure.
  */
 
-import type { Cidr } from '../../events/brand.ts';
-import { familyOf } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
 import type { DefaultRoutes, Hop, InnerNetwork } from '../../projections/desired/contract.ts';
 import { EVERYWHERE } from '../../projections/desired/guarded-routes.ts';
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
@@ -16,6 +12,10 @@ import {
   isPrivate,
   PRIVATE,
 } from '../../projections/desired/site-networks.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import { familyOf } from '../vocabulary/net/cidr.ts';
+import { networkIndex } from '../vocabulary/net/network-index.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 
 export interface KnownNetwork extends InnerNetwork {
   readonly interface: string;

@@ -1,7 +1,8 @@
 /** Lines differ in the addresses and families that they reach. So each path searches for its own address, as a peer does without uplinks. */
-import type { PeerId } from '../../events/brand.ts';
-import type { DataPort, DataPorts } from '../../events/net/data-ports.ts';
+
 import { type EnginePath, pathKey } from '../engines/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { DataPort, DataPorts } from '../vocabulary/net/data-ports.ts';
 import { type AddressChoice, type AddressChoiceDeps, createAddressChoice } from './choose-address.ts';
 import type { PlannedPath } from './paths.ts';
 

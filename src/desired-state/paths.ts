@@ -1,14 +1,14 @@
 /** The paths from the uplinks of this host to those of a peer. Pure. */
 import { isIPv6 } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { pathNumber, uplinksOf } from '../../events/net/uplinks.ts';
 import { uplinkMark } from '../../projections/desired/marks.ts';
 import { cidrOf, isPublic } from '../../projections/desired/public-address.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import type { Views } from '../../projections/views.ts';
 import type { EnginePath } from '../engines/contract.ts';
 import type { OwnUplinks, UplinkState } from '../reconcilers/uplinks/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
+import { pathNumber, uplinksOf } from '../vocabulary/net/uplinks.ts';
 import { leadsToPeers } from './choose-address.ts';
 
 /** An uplink of either host, with the addresses that it has or has announced. */

@@ -2,13 +2,14 @@
  * A host remembers every remote network that it has protected, because clients go on sending to it when its service, its site or the
  * whole log is gone. Only a release ends that. Pure.
  */
-import type { Cidr } from '../../events/brand.ts';
-import { prefixLength } from '../../events/net/cidr.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
+
 import type { DefaultRoutes, ProtectedNetwork, Protection } from '../../projections/desired/contract.ts';
 import { sortedBy } from '../../projections/desired/guarded-routes.ts';
 import type { ConfiguredProtection } from '../../projections/desired/protection.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import { prefixLength } from '../vocabulary/net/cidr.ts';
+import { networkIndex } from '../vocabulary/net/network-index.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
 
 export interface Protected {
   /** The remembered networks that no site and no route has now. */

@@ -1,12 +1,13 @@
 /** Lists the local networks that bear on this host's routes, and the parts that they take from services. Pure. */
-import type { ServiceId } from '../../events/brand.ts';
-import { addressHex, prefixLength } from '../../events/net/cidr.ts';
-import { forEachOf, type Work } from '../../events/slices.ts';
+
 import type { RouteClass, TableRoute } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import { type LocalNetwork, sparedBy } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { ServiceView } from '../../projections/views.ts';
+import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
+import { addressHex, prefixLength } from '../vocabulary/net/cidr.ts';
 import type { CoveringRoute, TakenNetwork } from './contract.ts';
 
 /** Only a route for every protocol takes it. */

@@ -1,11 +1,11 @@
 /** Says where the tunnel can carry a TCP connection in place of the relay. Pure. */
 
-import type { PeerId } from '../../events/brand.ts';
 import type {
   DesiredFirewall,
   DesiredIptun,
   DesiredTproxyService,
 } from '../../projections/desired/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 
 type Service = DesiredFirewall['services'][number];
 

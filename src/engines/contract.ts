@@ -47,7 +47,7 @@ export const isFailing = (phase: Phase | undefined): boolean => phase === 'suspe
 
 /** One way to a peer. Either end may open it, so it also works if only one of them can be dialed. */
 export interface EnginePath {
-  /** `pathNumber` of events/net/uplinks.ts, with this host's uplink first. */
+  /** `pathNumber` of src/vocabulary/net/uplinks.ts, with this host's uplink first. */
   readonly number: number;
   /** SO_MARK that sends a packet through this host's uplink. */
   readonly mark: number;

@@ -1,9 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { isOlder } from '../../events/features.ts';
-import type { Ids } from '../../events/ids.ts';
-import { HandshakeError, otherReason } from '../../events/reasons/peer.ts';
 import { GATED_VERSION } from '../../events/release.ts';
 import { isConsent } from '../../events/roles/consent.ts';
 import { isLimited } from '../../projections/roles.ts';
@@ -16,6 +11,11 @@ import { closingEvents, decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
 import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { isOlder } from '../vocabulary/features.ts';
+import type { Ids } from '../vocabulary/ids.ts';
+import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
 import { FAILURES, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 

@@ -1,10 +1,10 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { Actor } from '../../events/envelope.ts';
-import type { InventoryItem } from '../../events/inventory.ts';
-import type { DataEndpoint, DataPort } from '../../events/net/data-ports.ts';
-import type { PeerReason, PeerReasonCode } from '../../events/reasons/peer.ts';
 import type { AdmissionTerms, RoutedNetwork } from '../commands/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { InventoryItem } from '../vocabulary/inventory.ts';
+import type { DataEndpoint, DataPort } from '../vocabulary/net/data-ports.ts';
+import type { PeerReason, PeerReasonCode } from '../vocabulary/reasons/peer.ts';
 
 /** The author of an operator's request, and the reason that it gives. */
 interface Author {

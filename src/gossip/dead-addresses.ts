@@ -3,7 +3,7 @@
  * gets no authenticated answer there. The handshake that follows must not wait for the dead address again.
  */
 import type { Socket } from 'node:net';
-import { authorityOf } from '../../events/net/endpoint.ts';
+import { authorityOf } from '../vocabulary/net/endpoint.ts';
 
 /** An address stays last for this time, ms: a heartbeat and a handshake. Another program may answer at the other address, so it is short. */
 const SILENT_FOR_MS = 10_000;

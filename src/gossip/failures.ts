@@ -1,13 +1,13 @@
-import type { ArcticError, ErrorCode, ErrorDetail } from '../../events/errors.ts';
-import { readRefusal } from '../../events/reasons/older.ts';
+import { MIN_PEER_VERSION } from '../../events/release.ts';
+import type { ArcticError, ErrorCode, ErrorDetail } from '../vocabulary/errors.ts';
+import { readRefusal } from '../vocabulary/reasons/older.ts';
 import {
   HandshakeError,
   handshakeText,
   otherReason,
   type PeerReason,
   peerReason,
-} from '../../events/reasons/peer.ts';
-import { MIN_PEER_VERSION } from '../../events/release.ts';
+} from '../vocabulary/reasons/peer.ts';
 
 /** Why bytes did not reach a peer or no answer came back. */
 export type TransportFault =

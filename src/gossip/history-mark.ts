@@ -1,9 +1,9 @@
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { Type } from 'typebox';
 import { Compile } from 'typebox/compile';
-import type { PeerId } from '../../events/brand.ts';
 import { PeerIdField } from '../../events/catalogue/fields.ts';
 import { writePrivateFile } from '../identity/private-file.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { HistoryMark, Mark, Report } from './machine/core.ts';
 
 /**

@@ -1,13 +1,14 @@
 /** The contents of a cluster, as an operator and the admitting member see them before a join. */
-import type { ClientId, PeerId, ServiceId } from '../../events/brand.ts';
-import type { InventoryItem } from '../../events/inventory.ts';
+
 import type { Log, LogReader } from '../../events/log/contract.ts';
-import { splitAddress } from '../../events/net/address.ts';
 import { rowDigest } from '../../projections/digest.ts';
 import { namesIn } from '../../projections/names.ts';
 import type { Views } from '../../projections/views.ts';
 import { invitationState } from '../commands/invitation-state.ts';
 import { isMember } from '../commands/peers.ts';
+import type { ClientId, PeerId, ServiceId } from '../vocabulary/brand.ts';
+import type { InventoryItem } from '../vocabulary/inventory.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 
 /** Anybody with the license may have bootstrapped this host from the network. */
 function wasBootstrappedHere(log: Pick<LogReader, 'read'>, host: PeerId): boolean {

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { setAsideReason } from '../commands/peers.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Report } from './machine/core.ts';
 
 /** Says in the log of this host who came into the cluster, who went, and whom the node cap sets aside. */

@@ -1,6 +1,5 @@
 import { type Static, type TSchema, Type } from 'typebox';
 import { Compile } from 'typebox/compile';
-import { MAX_PAGE_LENGTH, Mark } from '../../events/audit/record-page.ts';
 import {
   AddressField,
   ClusterIdField,
@@ -12,9 +11,10 @@ import {
   PublicKeyField,
 } from '../../events/catalogue/fields.ts';
 import { LicenseDocument } from '../../events/catalogue/license.ts';
-import { InventoryItem } from '../../events/inventory.ts';
-import { exceededJsonLimit } from '../../events/json-limits.ts';
+import { MAX_PAGE_LENGTH, Mark } from '../audit/record-page.ts';
 import { ML_KEM } from '../identity/hybrid.ts';
+import { InventoryItem } from '../vocabulary/inventory.ts';
+import { exceededJsonLimit } from '../vocabulary/json-limits.ts';
 
 /**
  * What two agents say to each other. Handshake messages are plain JSON and prove themselves by signatures; everything else is
@@ -283,7 +283,7 @@ export const Reply = Type.Union([
   }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
-  /** `PageAnswer` of events/audit/copies.ts. */
+  /** `PageAnswer` of src/audit/copies.ts. */
   Type.Object({
     kind: Type.Literal('copied'),
     after: Type.Union([Mark, Type.Null()]),

@@ -1,8 +1,8 @@
-import type { PeerId } from '../../events/brand.ts';
-import { supports } from '../../events/features.ts';
 import type { TunnelKeys } from '../engines/iptun/contract.ts';
 import type { CarrierKeys, CarrierSession } from '../engines/tproxy/contract.ts';
 import type { Direction, PairKeys } from '../identity/key-schedule.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { supports } from '../vocabulary/features.ts';
 import { RETIRE_AFTER, SESSION_MAX_AGE } from './parameters.ts';
 import { createReplayWindow, type ReplayWindow } from './replay-window.ts';
 

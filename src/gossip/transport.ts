@@ -1,8 +1,8 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { Agent, type buildConnector, type DiagnosticsChannel, errors, request } from 'undici';
-import { authorityOf } from '../../events/net/endpoint.ts';
 import type { Delivery } from '../kernel/contract.ts';
+import { authorityOf } from '../vocabulary/net/endpoint.ts';
 import { createDeadAddresses } from './dead-addresses.ts';
 import type { TransportFault } from './failures.ts';
 import type { PostOptions, PostOutcome, Transport } from './machine/core.ts';

@@ -1,5 +1,5 @@
 /** Fits every remedy to the host that prints it, so that no condition has to remember its role or its container. Pure. */
-import type { Step } from '../../events/remedy.ts';
+import type { Step } from '../vocabulary/remedy.ts';
 import type { Advice } from './contract.ts';
 import type { Facts, OwnRole } from './facts.ts';
 import { CONTAINER_HOST } from './steps.ts';

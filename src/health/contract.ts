@@ -1,5 +1,5 @@
-import type { About } from '../../events/about.ts';
-import type { Step } from '../../events/remedy.ts';
+import type { About } from '../vocabulary/about.ts';
+import type { Step } from '../vocabulary/remedy.ts';
 import type { DeviationFacts, Facts } from './facts.ts';
 
 /** `critical`: something does not work. `warning`: it will not, or not safely. `info`: worth knowing when looking for a cause. */

@@ -1,5 +1,5 @@
-import { problemOf } from '../../events/problems.ts';
-import { remedyText } from '../../events/remedy.ts';
+import { problemOf } from '../vocabulary/problems.ts';
+import { remedyText } from '../vocabulary/remedy.ts';
 import { fitSteps } from './advice.ts';
 import type { Area, Condition, Finding } from './contract.ts';
 import type { Facts } from './facts.ts';

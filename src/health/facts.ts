@@ -1,10 +1,5 @@
 import type { EventData } from '../../events/catalogue.ts';
-import type { Deviation } from '../../events/deviation.ts';
-import type { Scheme } from '../../events/net/endpoint.ts';
-import type { PeerReasonCode } from '../../events/reasons/peer.ts';
-import type { Step } from '../../events/remedy.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
-import type { Fault, Verdict } from '../../events/verdict.ts';
 import type {
   DialTimeouts,
   ForeignSource,
@@ -16,6 +11,11 @@ import type { CloneReport, ClosedPort, OwnFork, Stall } from '../gossip/contract
 import type { LockedSysctl } from '../kernel/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
 import type { UplinkHealth } from '../paths/contract.ts';
+import type { Deviation } from '../vocabulary/deviation.ts';
+import type { Scheme } from '../vocabulary/net/endpoint.ts';
+import type { PeerReasonCode } from '../vocabulary/reasons/peer.ts';
+import type { Step } from '../vocabulary/remedy.ts';
+import type { Fault, Verdict } from '../vocabulary/verdict.ts';
 
 /**
  * What the conditions are judged by. Every group may be absent: the agent does not look at an operator's files, and a

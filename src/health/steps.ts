@@ -1,6 +1,6 @@
 /** Steps that several conditions share. */
-import { asFullMember, asOperator, asRoot, on, type Step } from '../../events/remedy.ts';
-import { shellWord } from '../../events/text/shell-word.ts';
+import { asFullMember, asOperator, asRoot, on, type Step } from '../vocabulary/remedy.ts';
+import { shellWord } from '../vocabulary/text/shell-word.ts';
 import type { Advice } from './contract.ts';
 import type { ServiceFacts } from './facts.ts';
 

@@ -2,9 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemClock, systemRandom } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { createIds, newCorrelationId } from '../../events/ids.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { openLog } from '../../events/log/log.ts';
 import { readPeerKey } from '../identity/peer-key.ts';
@@ -20,6 +17,9 @@ import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
 import { LINES_TABLE } from '../rules/lines.ts';
 import type { Settings } from '../settings.ts';
+import { systemClock, systemRandom } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { createIds, newCorrelationId } from '../vocabulary/ids.ts';
 import { requireNetAdmin } from './requirements.ts';
 import { guardPath, hasGuard, loadSavedGuard, saveGuard } from './saved-guard.ts';
 

@@ -1,7 +1,8 @@
 /** The lines that a host's default routes lead to, as names of uplinks. Pure. */
-import { faultOfUplinks, MOST_UPLINKS } from '../../events/net/uplinks.ts';
+
 import { isInternalInterface } from '../../projections/desired/site-networks.ts';
 import type { Link } from '../kernel/contract.ts';
+import { faultOfUplinks, MOST_UPLINKS } from '../vocabulary/net/uplinks.ts';
 import { type HostSnapshot, mainDefaults } from './snapshot.ts';
 
 /** A VPN runs over a line, and is none. */

@@ -1,5 +1,5 @@
 /** Sums up the packets that the guard has counted in its maps (rules/guard/arrivals.ts and protected-networks.ts). */
-import type { Cidr } from '../../events/brand.ts';
+
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { blockedAround } from '../../projections/sites/blocked.ts';
 import type { BlockedPackets, CountedPackets, SpoofedPackets } from '../health/facts.ts';
@@ -10,6 +10,7 @@ import { blockedMap } from '../rules/guard/protected-networks.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
 import { FAMILIES } from '../rules/shared/select.ts';
 import { readSample } from '../rules/shared/tally.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
 
 /** The result gives the packets since the agent started, by the name that the caller gives each element. */
 export function createTotals(

@@ -3,15 +3,11 @@
  * file then stay as they are. That ends when the log has caught up, or when an operator makes a change on this host.
  */
 
-import type { Cidr, PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { Log, VersionVector } from '../../events/log/contract.ts';
 import { REPLACES_LOG } from '../../events/log/lost-events.ts';
 import { outlineOf } from '../../events/log/outline.ts';
-import { inSlices } from '../../events/slices.ts';
-import { timeOf } from '../../events/time/hlc.ts';
 import type { Desired } from '../desired-state/contract.ts';
 import type { GuardFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';
@@ -23,6 +19,10 @@ import { guardTemplate, LASTING_SETS } from '../rules/guard/table.ts';
 import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
 import { exitsIpv6 } from '../rules/tunnel/desired.ts';
+import { inSlices } from '../scheduling/slices.ts';
+import type { Cidr, PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { timeOf } from '../vocabulary/time/hlc.ts';
 import { createGuardCounts } from './guard-counts.ts';
 import { hasGuard, loadSavedGuard, type SavedGuard, type SavedProtection, saveGuard } from './saved-guard.ts';
 

@@ -1,12 +1,12 @@
 /** What `arctic doctor` and `arctic setup` learn of this host's kernel without an agent. Leaves nothing behind. */
 
-import { systemClock } from '../../events/clock.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { InterfaceFacts } from '../../projections/desired/interface-roles.ts';
 import type { KernelFacts, Site } from '../health/facts.ts';
 import type { Kernel, KernelFeatures } from '../kernel/contract.ts';
 import { createKernel } from '../kernel/kernel.ts';
 import { comesBack } from '../kernel/loop-probe.ts';
+import { systemClock } from '../vocabulary/clock.ts';
 import { compareAddresses, defaultInterface } from './address.ts';
 import type { OldDefaultsInput } from './contract.ts';
 import { defaultLines } from './default-lines.ts';

@@ -1,9 +1,9 @@
-import { systemClock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import { evaluate } from '../health/evaluate.ts';
 import type { KernelFacts } from '../health/facts.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import type { Settings } from '../settings.ts';
+import { systemClock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { defaultInterface } from './address.ts';
 import { kernelFactsOf } from './inspection.ts';
 import type { HostSnapshot } from './snapshot.ts';

@@ -1,10 +1,10 @@
 /** Remembers this host's next hops to its peers and to the internet. The last ones stand without a route, so a flapping line changes no rule. */
 import { isIP } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { splitAddress } from '../../events/net/address.ts';
 import type { PeerView } from '../../projections/views.ts';
 import type { Route, Rtnetlink } from '../kernel/contract.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
 import { type HostSnapshot, mainDefaults } from './snapshot.ts';
 
 export type NextHop = Pick<Route, 'gateway' | 'oif'>;

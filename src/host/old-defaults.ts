@@ -4,17 +4,17 @@
  */
 import { lookup } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { splitAddress } from '../../events/net/address.ts';
-import { networkIndex } from '../../events/net/network-index.ts';
-import { destinationOf } from '../../events/net/route-choice.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isDefault, isPrivate } from '../../projections/desired/site-networks.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
 import type { Kernel, Route } from '../kernel/contract.ts';
 import { isOwnRoute } from '../reconcilers/ownership.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { splitAddress } from '../vocabulary/net/address.ts';
+import { networkIndex } from '../vocabulary/net/network-index.ts';
+import { destinationOf } from '../vocabulary/net/route-choice.ts';
 import type { OldDefault, OldDefaultsInput } from './contract.ts';
 import { surveyFirewall } from './firewall/survey.ts';
 

@@ -1,13 +1,14 @@
 /** Joins a snapshot of the host with the cluster's configuration: the role of each interface, and the local networks of the routes. Pure. */
-import type { PeerId } from '../../events/brand.ts';
-import { isWithin } from '../../events/net/route-choice.ts';
-import { uplinksOf } from '../../events/net/uplinks.ts';
+
 import type { Hop } from '../../projections/desired/contract.ts';
 import { type HostInterface, hasNeighbors, rolesOf } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Views } from '../../projections/views.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import { isWithin } from '../vocabulary/net/route-choice.ts';
+import { uplinksOf } from '../vocabulary/net/uplinks.ts';
 import { withMainNetworks } from './main-networks.ts';
 import type { NextHop, NextHops } from './next-hops.ts';
 import { type HostSnapshot, hopsOf, interfacesOf } from './snapshot.ts';

@@ -1,8 +1,8 @@
 /** What the agent needs of its host before anything else runs. */
 import { accessSync, constants, mkdirSync } from 'node:fs';
-import { ArcticError } from '../../events/errors.ts';
 import { hasNetAdmin } from '../health/host.ts';
 import type { Settings } from '../settings.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /** Makes the data and configuration directories (0700) and checks that they can be used. CONFIG_DIR may be root's. */
 export function prepareDirectories(settings: Pick<Settings, 'dataDir' | 'configDir'>): void {

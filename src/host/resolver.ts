@@ -1,8 +1,8 @@
 /** The agent's one resolver of its peers' names. An address that has worked for gossip or for traffic comes first for both. */
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../events/clock.ts';
 import type { Resolver } from '../kernel/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 export interface ResolverDeps {
   readonly clock: Pick<Clock, 'monotonic'>;

@@ -5,14 +5,14 @@
 import { readFileSync } from 'node:fs';
 import { open, readlink, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { ArcticError } from '../../events/errors.ts';
 import type { VersionVector } from '../../events/log/contract.ts';
 import { asOwner } from '../../events/log/owner.ts';
-import { isCidr } from '../../events/net/cidr.ts';
 import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { fileRefusal } from '../identity/private-file.ts';
 import type { Nft, NftTable } from '../kernel/contract.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { isCidr } from '../vocabulary/net/cidr.ts';
 
 export interface SavedProtection {
   readonly networks: readonly ProtectedNetwork[];

@@ -1,7 +1,8 @@
 /** Reports whether this gateway holds its site's shared address: after a start, and whenever the address comes or goes. */
-import type { Clock } from '../../events/clock.ts';
-import { canonicalIp } from '../../events/net/uplinks.ts';
+
 import type { SiteView } from '../../projections/views.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { canonicalIp } from '../vocabulary/net/uplinks.ts';
 import type { HostWatch } from './watch.ts';
 
 export interface SharedAddressDeps {

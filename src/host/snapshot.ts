@@ -1,13 +1,13 @@
 /** The host's links, addresses, routes and routing rules at one moment, and the named facts that follow from them. */
 
-import type { Cidr } from '../../events/brand.ts';
-import { familyOf, prefixLength } from '../../events/net/cidr.ts';
 import type { Hop } from '../../projections/desired/contract.ts';
 import type { DefaultRoute, InterfaceFacts } from '../../projections/desired/interface-roles.ts';
 import { isDefault, MAX_DEFAULT_LENGTH } from '../../projections/desired/site-networks.ts';
 import type { Address, Link, PolicyRule, Route, Rtnetlink } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
 import { isOwnRoute } from '../reconcilers/ownership.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
+import { familyOf, prefixLength } from '../vocabulary/net/cidr.ts';
 
 export interface HostSnapshot {
   readonly links: readonly Link[];

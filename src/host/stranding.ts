@@ -2,9 +2,10 @@
  * Decides when gossip leaves the declared uplinks. Another member can declare a dead one for this host, and the correction then
  * has to arrive over some other line. Time and observations are passed in.
  */
-import type { Clock } from '../../events/clock.ts';
-import { type Declared, MOST_UPLINKS, type Uplink, uplinksOf } from '../../events/net/uplinks.ts';
-import { recurring } from '../../events/recurring.ts';
+
+import { recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { type Declared, MOST_UPLINKS, type Uplink, uplinksOf } from '../vocabulary/net/uplinks.ts';
 
 const TICK_MS = 1_000;
 /** Ticks without a member: one dial, so that a start or a single lost heartbeat changes nothing. */

@@ -1,10 +1,11 @@
 /** Sums up the TCP connections that the tunnels have carried in place of the relay (rules/tunnel/connections.ts). */
-import type { PeerId } from '../../events/brand.ts';
+
 import type { DesiredIptun } from '../../projections/desired/contract.ts';
 import type { Nft } from '../kernel/contract.ts';
 import { deviceName } from '../rules/shared/devices.ts';
 import { tunneledMap } from '../rules/tunnel/connections.ts';
 import { TUNNEL_TABLE } from '../rules/tunnel/table.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import { createTotals, interfaceOfKey } from './guard-counts.ts';
 
 /** The result gives each peer's connections since the agent started. The kernel keeps a count for ten minutes. */

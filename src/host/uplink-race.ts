@@ -2,8 +2,9 @@
  * Opens the agent's own connections through whichever uplink answers, as Happy Eyeballs does with addresses (RFC 8305).
  * A portal accepts connections sooner than any peer, so the answers on them decide the order. Sockets and time are passed in.
  */
-import type { Clock } from '../../events/clock.ts';
+
 import type { Delivery } from '../kernel/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 export interface Contender {
   readonly mark: number;

@@ -1,6 +1,7 @@
 /** Reads a snapshot of the host after each burst of the kernel's notices, and publishes it. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { Kernel, KernelNotice, Route } from '../kernel/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { type HostSnapshot, readRoutes, readSnapshot } from './snapshot.ts';
 
 export interface HostWatchDeps {

@@ -1,7 +1,8 @@
 /** A member signs its API certificate with its identity key. A client that knows the member's ID then needs no other authority. */
-import { parsePeerId } from '../../events/ids.ts';
+
 import { isPublicKey, publicKeyObject, verify } from '../../events/proof/ed25519.ts';
 import { mayBeKeyOf } from '../../events/proof/peer-id.ts';
+import { parsePeerId } from '../vocabulary/ids.ts';
 import type { Identity } from './contract.ts';
 
 const messageOf = (fingerprint: string): Buffer => Buffer.from(`arctic v1 api certificate\n${fingerprint}`);

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../events/brand.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 
 /** The local peer's identity. The private key never leaves the object. */
 export interface Identity {

@@ -3,7 +3,7 @@
  * to the agent that has proved that key. It has the form of a client secret, so logs and bundles mask it.
  */
 import { hash } from 'node:crypto';
-import type { Random } from '../../events/clock.ts';
+import type { Random } from '../vocabulary/clock.ts';
 
 const PREFIX = 'sec_';
 const HALF = 16;

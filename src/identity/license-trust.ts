@@ -1,7 +1,7 @@
-import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import type { Log } from '../../events/log/contract.ts';
 import type { LicenseDocumentView } from '../../projections/views.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { verifyLicense } from './license.ts';
 import type { TrustRoot } from './trust-roots.ts';
 

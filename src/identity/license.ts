@@ -1,12 +1,12 @@
 import type { Static } from 'typebox';
 import { Compile } from 'typebox/compile';
-import type { CustomerId, LicenseId } from '../../events/brand.ts';
 import { LicenseDocument } from '../../events/catalogue/license.ts';
-import type { Clock, Random } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { type Ids, newLicenseId } from '../../events/ids.ts';
 import { canonicalJson } from '../../events/proof/canonical.ts';
 import { publicKeyOfSeed, SEED_BYTES, signPortable, verifyPortable } from '../../events/proof/ed25519.ts';
+import type { CustomerId, LicenseId } from '../vocabulary/brand.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { type Ids, newLicenseId } from '../vocabulary/ids.ts';
 import { isPublicRoot, keyIn, type TrustRoot } from './trust-roots.ts';
 
 /** `license.json` (SPEC section 4). */

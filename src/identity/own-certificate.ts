@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { parseAddress } from '../../events/net/address.ts';
+import { parseAddress } from '../vocabulary/net/address.ts';
 import { writePrivateFile } from './private-file.ts';
 import { selfSign } from './self-signed.ts';
 

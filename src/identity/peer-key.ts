@@ -1,12 +1,12 @@
 import { closeSync, fstatSync, openSync, readFileSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { parsePeerId } from '../../events/ids.ts';
 import { asOwner } from '../../events/log/owner.ts';
 import { createSigner, publicKeyOfSeed, SEED_BYTES } from '../../events/proof/ed25519.ts';
 import { mayBeKeyOf, peerIdOf } from '../../events/proof/peer-id.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { parsePeerId } from '../vocabulary/ids.ts';
 import type { Identity } from './contract.ts';
 import { fileRefusal, syncDirectory, writePrivateFile } from './private-file.ts';
 

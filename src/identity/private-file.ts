@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, fsyncSync, linkSync, openSync, renameSync, unlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { ArcticError } from '../../events/errors.ts';
 import { refusedAsOwner } from '../../events/log/owner.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 
 /**
  * Writes a file that only its owner may read (0600), whole or not at all: a crash leaves the old one, or none.

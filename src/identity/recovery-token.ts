@@ -1,5 +1,5 @@
 import { chmodSync, existsSync, truncateSync, writeFileSync } from 'node:fs';
-import type { Random } from '../../events/clock.ts';
+import type { Random } from '../vocabulary/clock.ts';
 import { fileRefusal, writePrivateFile } from './private-file.ts';
 import { constantTimeEqual } from './secrets.ts';
 

@@ -1,5 +1,5 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { Random } from '../../events/clock.ts';
+import type { Random } from '../vocabulary/clock.ts';
 
 /** What verification needs of a credential. */
 export interface StoredSecret {

@@ -16,10 +16,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { ArcticError } from '../../events/errors.ts';
 import { LogError } from '../../events/log/errors.ts';
 import { lockLog } from '../../events/log/lock.ts';
 import { accountBehind, accountOver, asOwner } from '../../events/log/owner.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { fileRefusal } from './private-file.ts';
 
 /** In CONFIG_DIR. It holds the saved guard of an agent that cannot write CONFIG_DIR. */

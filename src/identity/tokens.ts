@@ -1,8 +1,8 @@
 import { createLocalJWKSet, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from 'jose';
-import type { ClientId, PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { type Ids, parseClientId, parsePeerId } from '../../events/ids.ts';
+import type { ClientId, PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
+import { type Ids, parseClientId, parsePeerId } from '../vocabulary/ids.ts';
 import type { Identity } from './contract.ts';
 
 /** Seconds a token lives. */

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArcticError } from '../../events/errors.ts';
 import { isPublicKey, PUBLIC_KEY_BYTES } from '../../events/proof/ed25519.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { fileRefusal } from './private-file.ts';
 
 /** A public key that licenses may be signed with. */

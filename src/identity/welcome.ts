@@ -3,9 +3,9 @@
  * the signer against the invitation's pin, and seals the secret to that key. Only these two can read the secret and the answer.
  */
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto';
-import type { Random } from '../../events/clock.ts';
 import { verifyPortable } from '../../events/proof/ed25519.ts';
-import type { BranchReach, UsedNetwork } from '../../events/sites.ts';
+import type { Random } from '../vocabulary/clock.ts';
+import type { BranchReach, UsedNetwork } from '../vocabulary/sites.ts';
 import type { Identity } from './contract.ts';
 import { isIssuedBy } from './invitation.ts';
 import { createEphemeral, type Ephemeral } from './key-schedule.ts';

@@ -1,5 +1,5 @@
-import { atOnce, inSlices, pauseIfDue, type Work } from '../../events/slices.ts';
 import { type NativeAddon, READABLE, SystemCallError, systemCall } from '../native/addon.ts';
+import { atOnce, inSlices, pauseIfDue, type Work } from '../scheduling/slices.ts';
 import type { AddressClaim, AddressClaims, AddressConflict, ClaimRefusal } from './contract.ts';
 import { MSG_DONTWAIT } from './netlink/socket.ts';
 import { AF_PACKET, arpAnnouncement, arpProbe, contender, contenderFilter, packetAddress } from './rt/arp.ts';

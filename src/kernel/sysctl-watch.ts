@@ -1,5 +1,5 @@
-import { systemClock } from '../../events/clock.ts';
-import { recurring } from '../../events/recurring.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import { systemClock } from '../vocabulary/clock.ts';
 import type { PlainSysctl } from './contract.ts';
 
 /**

@@ -1,8 +1,8 @@
 /** Kernel parameters under /proc/sys, also those of another network namespace. */
 
 import { closeSync, constants, openSync, readSync, writeSync } from 'node:fs';
-import { pauseIfDue } from '../../events/slices.ts';
 import { errnoName, type NativeAddon } from '../native/addon.ts';
+import { pauseIfDue } from '../scheduling/slices.ts';
 import { KernelError, type PlainSysctl } from './contract.ts';
 
 /**

@@ -1,7 +1,7 @@
 /** The two ends of a transfer. */
 import { createCipheriv, randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Channel } from './channel.ts';
 import type { Sample } from './messages.ts';
 

@@ -1,6 +1,6 @@
 /** One connection of a line test: lines of text first, and then perhaps bulk data. */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 const LONGEST_LINE = 2_048;
 

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../events/brand.ts';
 import type { CallLosses } from '../../events/call-loss.ts';
 import type { Bounds, Direction, LineFigures, Way } from '../../events/line-test.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 
 export interface LineTestOrder {
   readonly serviceId: string;

@@ -1,5 +1,5 @@
 /** The entry's end of a line test: it opens every connection, runs the steps in order and computes the figures. */
-import { ArcticError } from '../../events/errors.ts';
+
 import {
   type Direction,
   type LineFigures,
@@ -11,6 +11,7 @@ import {
   transferLimitMs,
   type Way,
 } from '../../events/line-test.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { countBulk, sendBulk } from './bulk.ts';
 import { measureCall } from './call.ts';
 import type { Channel } from './channel.ts';

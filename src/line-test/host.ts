@@ -1,13 +1,13 @@
 /** The parts of the agent that both ends of a line test use. */
 import { Socket } from 'node:net';
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { CarrierKeys, TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Resolver } from '../kernel/contract.ts';
 import type { MarkedConnectorOptions } from '../kernel/marked-connector.ts';
 import { descriptorOf } from '../native/acknowledged-bytes.ts';
 import type { NativeAddon } from '../native/addon.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
 import type { Channel } from './channel.ts';
 import type { Counters } from './messages.ts';
 import { segmentsOf } from './socket-options.ts';

@@ -4,8 +4,8 @@
  */
 import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { Random } from '../../events/clock.ts';
 import type { CarrierKeys, CarrierSession } from '../engines/tproxy/contract.ts';
+import type { Random } from '../vocabulary/clock.ts';
 import type { Channel } from './channel.ts';
 
 /** Never resolves (RFC 6761), so a proxy on the way has nothing to dial. */

@@ -1,5 +1,5 @@
 /** The entry's end of a probe: a connection that times small questions. */
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Channel } from './channel.ts';
 import { Counters, checked } from './messages.ts';
 

@@ -2,8 +2,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { ArcticError } from '../../events/errors.ts';
 import { PATIENCE_MS } from '../../events/line-test.ts';
+import { ArcticError } from '../vocabulary/errors.ts';
 import { type Channel, createChannel } from './channel.ts';
 import type { LineTester } from './contract.ts';
 import { beginAtEntry } from './entry.ts';

@@ -2,7 +2,7 @@
  * Minutes and hours in the file. The newest hour has only its minutes, which are summed when another hour begins: to rewrite
  * the hour each minute would double the writes. A clock that was set back adds to the rows of the repeated time.
  */
-import { inSlices, pauseIfDue, type Work } from '../../events/slices.ts';
+import { inSlices, pauseIfDue, type Work } from '../scheduling/slices.ts';
 import { isDamage, type MeasurementFile, MOST_CLIENTS, ROW_TABLES, type Table } from './file.ts';
 import {
   addInterval,

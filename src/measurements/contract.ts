@@ -4,11 +4,11 @@
  */
 import type { Static } from 'typebox';
 import type { LoadCounts } from '../../events/call-loss.ts';
-import type { RouteUsage } from '../../events/effect.ts';
-import type { Work } from '../../events/slices.ts';
 import type { ClientsNow, Measurement, Usage } from '../api/schemas/measurements.ts';
 import type { TrafficSamples } from '../api/schemas/timeline.ts';
 import type { Throughput } from '../api/schemas/traffic.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { RouteUsage } from '../vocabulary/effect.ts';
 
 export type Side = 'entry' | 'exit';
 

@@ -7,7 +7,7 @@
  *                                         └─► routes/ ─► file
  *   guard, relay ─► access/ ─► file
  */
-import { isoTime } from '../../events/time/hlc.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import { type AccessLedgerDeps, createAccessLedger } from './access/ledger.ts';
 import { clientRatesOf, largestOf, ratesOf } from './answers/rates.ts';
 import { ratesAt, seriesOf } from './answers/series.ts';

@@ -2,7 +2,7 @@
  * The readings of the last hour, for plots that move, and the clients of the last minute. The readings are kept encoded, which takes a
  * tenth of the memory.
  */
-import type { Work } from '../../events/slices.ts';
+import type { Work } from '../scheduling/slices.ts';
 import type { Period, ServiceClient } from './contract.ts';
 import { createCodec } from './encoding.ts';
 import { type Dated, HOUR_MS, type Interval, MINUTE_MS, type Subject } from './interval.ts';

@@ -1,6 +1,7 @@
 /** The one timer that reads the counters. Each reading gives the live figures, and goes to the recent readings and the store. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { LineLogger } from '../engines/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Counted, Counts } from './contract.ts';
 import type { Interval } from './interval.ts';
 import { type Counters, type Reading, type RelayStats, readCounters } from './reading.ts';

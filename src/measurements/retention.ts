@@ -2,7 +2,7 @@
  * Which hours the file keeps. Measurements expire when newer hours displace them, never by the clock, which may be wrong.
  * Addresses expire by the clock too, because an agent that was off for months must not keep them. Pure.
  */
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { DAY_MS, floorTo, HOUR_MS, MINUTE_MS } from './interval.ts';
 
 /** A week and 13 long months, each with the unfinished hour. */

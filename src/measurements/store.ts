@@ -1,8 +1,8 @@
 /** Collects readings into minutes, and saves them. While the file cannot take them, the minutes wait in memory. Nothing here throws. */
 import { rmSync } from 'node:fs';
-import type { Clock } from '../../events/clock.ts';
-import type { Work } from '../../events/slices.ts';
 import type { LineLogger } from '../engines/contract.ts';
+import type { Work } from '../scheduling/slices.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { addMinute, beginHour, expire, hasMinutes, rest, salvage } from './archive.ts';
 import type { Period, StorageFault } from './contract.ts';
 import {

@@ -1,11 +1,12 @@
 /** Turns the kernel's counts of unencrypted packets into growth by service and outcome. Pure. */
-import type { Outcome } from '../../events/deviation.ts';
+
 import type { NftTally } from '../kernel/contract.ts';
 import { readHost32 } from '../native/byte-order.ts';
 import { COUNT_SHIFT, COUNTS } from '../rules/capture/clear-counts.ts';
 import { readSample } from '../rules/shared/tally.ts';
 import { MARK } from '../rules/state.ts';
 import { type DesiredTunnels, marksOfServices, restingMarks } from '../rules/tunnel/desired.ts';
+import type { Outcome } from '../vocabulary/deviation.ts';
 import { type Growth, TCP } from './growth.ts';
 
 /** During a bypass these packets go as the service's setting allows. */

@@ -1,8 +1,5 @@
 /** The outcomes that the kernel's rules count: all but `failed`. */
-import type { Clock } from '../../events/clock.ts';
-import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../../events/deviation.ts';
-import { isHexIn } from '../../events/net/cidr.ts';
-import { type Recurring, recurring } from '../../events/recurring.ts';
+
 import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
 import { clearMap } from '../rules/capture/clear-counts.ts';
@@ -11,6 +8,10 @@ import { FAMILIES } from '../rules/shared/select.ts';
 import type { DesiredTunnels } from '../rules/tunnel/desired.ts';
 import { notesMap, refusalsMap } from '../rules/tunnel/drop-probes.ts';
 import { TUNNEL_TABLE } from '../rules/tunnel/table.ts';
+import { type Recurring, recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import type { OutcomeCount, OutcomeSource, SampleFlow, Suspect } from '../vocabulary/deviation.ts';
+import { isHexIn } from '../vocabulary/net/cidr.ts';
 import { createClearReader } from './clear.ts';
 import { createDropReader, refuserOf } from './dropped.ts';
 import type { Growth } from './growth.ts';

@@ -1,13 +1,14 @@
 /** Turns the kernel's notes of unfinished packets (drop-probes.ts) into growth by service. Pure. */
-import type { ServiceId } from '../../events/brand.ts';
-import type { Side } from '../../events/deviation.ts';
-import { isHexIn } from '../../events/net/cidr.ts';
+
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
 import type { NftTally } from '../kernel/contract.ts';
 import { hostWord } from '../kernel/nft/expressions.ts';
 import { readSample } from '../rules/shared/tally.ts';
 import { type DesiredTunnels, marksOfServices, restingMarks } from '../rules/tunnel/desired.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
+import type { Side } from '../vocabulary/deviation.ts';
+import { isHexIn } from '../vocabulary/net/cidr.ts';
 import { type Growth, TCP } from './growth.ts';
 
 /** No packet is under way for so long, also not in the queue of another program. */

@@ -1,9 +1,10 @@
 /** The outcome `failed`, from the TCP engine. */
-import type { Clock } from '../../events/clock.ts';
-import type { OutcomeSource } from '../../events/deviation.ts';
-import { type Recurring, recurring } from '../../events/recurring.ts';
+
 import type { Failures, TproxyEngine } from '../engines/tproxy/contract.ts';
 import { hexOfAddress } from '../kernel/rt/cidr.ts';
+import { type Recurring, recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import type { OutcomeSource } from '../vocabulary/deviation.ts';
 import { TCP } from './growth.ts';
 import type { WatchRecovery } from './recovery.ts';
 import { createRuns } from './runs.ts';

@@ -1,4 +1,4 @@
-import type { OutcomeCount } from '../../events/deviation.ts';
+import type { OutcomeCount } from '../vocabulary/deviation.ts';
 
 export const TCP = 6;
 

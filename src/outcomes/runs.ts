@@ -1,7 +1,7 @@
 /** Joins the growth of counts into runs, and keeps the totals. Pure. */
-import type { Clock } from '../../events/clock.ts';
-import type { Deviation, OutcomeCount, OutcomeSource } from '../../events/deviation.ts';
-import { createWallTime } from '../../events/time/wall-time.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import type { Deviation, OutcomeCount, OutcomeSource } from '../vocabulary/deviation.ts';
+import { createWallTime } from '../vocabulary/time/wall-time.ts';
 
 /** A run lasts at least so long after its growth. */
 export const QUIET_MS = 10_000;

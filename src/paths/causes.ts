@@ -1,6 +1,7 @@
 /** Names the cause of a dead path by the evidence of the engines and of a visit. Pure. */
-import type { PathFaultCode } from '../../events/reasons/path.ts';
+
 import type { PathCause } from '../engines/contract.ts';
+import type { PathFaultCode } from '../vocabulary/reasons/path.ts';
 import type { FaultCode, Visit } from './contract.ts';
 
 export interface Evidence {

@@ -1,8 +1,9 @@
 /** The paths over uplinks as operators see them. Nothing here steers traffic: the engines switch by themselves, and much sooner. */
-import type { PathFaultCode } from '../../events/reasons/path.ts';
-import type { UplinkFaultCode } from '../../events/reasons/uplink.ts';
+
 import type { PathReport, Phase } from '../engines/contract.ts';
 import type { Line } from '../engines/line/contract.ts';
+import type { PathFaultCode } from '../vocabulary/reasons/path.ts';
+import type { UplinkFaultCode } from '../vocabulary/reasons/uplink.ts';
 
 /** `ready`: it works, and is not needed now. `unknown`: it has not been tried, or not answered yet. */
 export type State = 'carrying' | 'ready' | 'down' | 'unknown';

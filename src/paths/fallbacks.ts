@@ -1,8 +1,9 @@
 /** Records when the traffic to a peer begins and ends to avoid a closed port. The engines switch by themselves, and sooner. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { recurring } from '../../events/recurring.ts';
 import type { Fallback } from '../../events/text/fallback-text.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 export interface FallbackUse {
   readonly peerId: string;

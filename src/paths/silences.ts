@@ -2,9 +2,10 @@
  * Records the times in which this host did not hear a peer with which it has a service. The events say when the peer was last heard and
  * heard again, and not when a detector fired. It sends nothing, and writes only after probes have gone unanswered.
  */
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { type Recurring, recurring } from '../../events/recurring.ts';
+import { type Recurring, recurring } from '../scheduling/recurring.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 
 /** What the engines know of a peer now. */
 export interface Contact {

@@ -1,6 +1,7 @@
 /** Holds the results of standby probes (standby.ts) between the watch of the paths, gossip and the tunnel. */
-import type { Clock } from '../../events/clock.ts';
+
 import type { StandbyResult } from '../engines/contract.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import { judgeStandbys, type StandbySight } from './standby.ts';
 
 export type StandbyExchange = ReturnType<typeof createStandbyExchange>;

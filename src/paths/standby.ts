@@ -4,8 +4,9 @@
  * A NAT forgets a quiet path, so a failed probe of the outer end proves nothing. Each end that can dial therefore sends its results
  * in the heartbeats over the active path, and both ends use the better one. An end stops probing while it uses the peer's result.
  */
-import { endsOfPath, pathNumber } from '../../events/net/uplinks.ts';
+
 import { isFailing, type Phase, type StandbyResult } from '../engines/contract.ts';
+import { endsOfPath, pathNumber } from '../vocabulary/net/uplinks.ts';
 import type { Report } from './contract.ts';
 
 export interface StandbySight {

@@ -1,12 +1,12 @@
 /** Derives the state of each path and uplink from the engines' judges, and finds the switches. Pure, and without timers. */
 
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { endsOfPath, type Uplink } from '../../events/net/uplinks.ts';
-import { pathFault } from '../../events/reasons/path.ts';
-import type { Reason } from '../../events/reasons/reason.ts';
-import type { UplinkFault } from '../../events/reasons/uplink.ts';
 import { standbyReason } from '../../events/text/uplink-text.ts';
 import { isFailing } from '../engines/contract.ts';
+import { endsOfPath, type Uplink } from '../vocabulary/net/uplinks.ts';
+import { pathFault } from '../vocabulary/reasons/path.ts';
+import type { Reason } from '../vocabulary/reasons/reason.ts';
+import type { UplinkFault } from '../vocabulary/reasons/uplink.ts';
 import { causeOf, isNear, isOfPeer, ownCauseOf } from './causes.ts';
 import type { FaultCode, Path, Report, State, UplinkHealth, Visit } from './contract.ts';
 

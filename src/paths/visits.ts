@@ -1,5 +1,5 @@
 /** Asks the peer's API over each dead path, because its answer tells a portal from a filter and from a stopped agent. */
-import type { Clock } from '../../events/clock.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Visit } from './contract.ts';
 
 /** Between two visits, ms. A metered line pays for them. */

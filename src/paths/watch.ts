@@ -1,12 +1,13 @@
 /** Looks at the engines' paths while a member has uplinks, and records each switch. */
-import type { PeerId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { supports } from '../../events/features.ts';
-import { endsOfPath, uplinksOf } from '../../events/net/uplinks.ts';
-import { recurring } from '../../events/recurring.ts';
 import type { Views } from '../../projections/views.ts';
 import { isFailing } from '../engines/contract.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { supports } from '../vocabulary/features.ts';
+import { endsOfPath, uplinksOf } from '../vocabulary/net/uplinks.ts';
 import type { Path, Paths, Report } from './contract.ts';
 import type { StandbyExchange } from './standby-exchange.ts';
 import { type End, healthOf, switchesBetween, type Tracked, track } from './states.ts';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { endsOfPath } from '../../events/net/uplinks.ts';
 import { pairChangedRoutes, sizeOf } from '../../projections/desired/route-table.ts';
 import type { EnginePath, EngineRoutes } from '../engines/contract.ts';
+import { endsOfPath } from '../vocabulary/net/uplinks.ts';
 import type { Difference } from './contract.ts';
 
 const isSameShare = (a: EngineRoutes[number], b: EngineRoutes[number] | undefined): boolean =>

@@ -1,4 +1,4 @@
-import type { Position, ServiceId } from '../../events/brand.ts';
+import type { Position, ServiceId } from '../vocabulary/brand.ts';
 
 export type ReconcilerName = 'network' | 'firewall' | 'tproxy' | 'iptun';
 

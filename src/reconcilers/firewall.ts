@@ -1,4 +1,3 @@
-import { inSlices } from '../../events/slices.ts';
 import type { DesiredFirewall } from '../../projections/desired/contract.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { IpFamily, Kernel } from '../kernel/contract.ts';
@@ -12,6 +11,7 @@ import { createFrames } from '../rules/shared/frames.ts';
 import { commentsOf, type RouteMaps, routeMaps } from '../rules/shared/route-maps.ts';
 import { shapeOf } from '../rules/shared/select.ts';
 import type { TableFrame } from '../rules/shared/table-frame.ts';
+import { inSlices } from '../scheduling/slices.ts';
 import type { ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { hasFilteredBridges } from './firewall/bridges.ts';
 import { hasIpv6Records } from './firewall/ipv6-records.ts';

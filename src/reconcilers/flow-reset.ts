@@ -5,12 +5,8 @@
  * back the old way, and nobody would end that connection. An exit resets those that its routes no longer allow, because the entry
  * may be cut off. It leaves the others to the entry, so that no client is reset twice.
  */
-import type { PeerId, ServiceId } from '../../events/brand.ts';
-import type { Clock } from '../../events/clock.ts';
+
 import type { AnyEvent } from '../../events/envelope.ts';
-import { isCidr } from '../../events/net/cidr.ts';
-import type { AnyChoice } from '../../events/net/route-choice.ts';
-import { MAX_SKEW_MS, timeOf } from '../../events/time/hlc.ts';
 import type { Prefixes } from '../../projections/desired/contract.ts';
 import { encodeChoice } from '../../projections/desired/engine-choice.ts';
 import { classOfRoute } from '../../projections/desired/firewall.ts';
@@ -18,6 +14,11 @@ import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { addressesOf } from '../../projections/desired/route-table.ts';
 import type { EngineRoutes, LineLogger } from '../engines/contract.ts';
 import type { FlowsToReset, TproxyEngine } from '../engines/tproxy/contract.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+import { isCidr } from '../vocabulary/net/cidr.ts';
+import type { AnyChoice } from '../vocabulary/net/route-choice.ts';
+import { MAX_SKEW_MS, timeOf } from '../vocabulary/time/hlc.ts';
 
 export interface FlowResetDeps {
   readonly engine: Pick<TproxyEngine, 'configured' | 'resetFlows'>;

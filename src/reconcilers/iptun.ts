@@ -1,6 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../events/clock.ts';
-import { inSlices } from '../../events/slices.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import type { DeviceFaults, TunnelConfig, TunnelEngine } from '../engines/iptun/contract.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
@@ -24,6 +22,8 @@ import { createKeptPlan, keptFlows, NOTHING_KEPT } from '../rules/tunnel/kept-pl
 import { TESTING } from '../rules/tunnel/openers.ts';
 import { createPermits } from '../rules/tunnel/permits.ts';
 import { SECOND_LOOK, TUNNEL_TABLE, tunnelTemplate } from '../rules/tunnel/table.ts';
+import { inSlices } from '../scheduling/slices.ts';
+import type { Clock } from '../vocabulary/clock.ts';
 import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';

@@ -1,6 +1,6 @@
-import type { Position } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LineLogger } from '../engines/contract.ts';
+import type { Position } from '../vocabulary/brand.ts';
 import type { Difference, ReconcilerName } from './contract.ts';
 
 /** Who made a foreign change, where the kernel tells. */

@@ -1,8 +1,8 @@
-import type { Position, ServiceId } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
+import type { Position, ServiceId } from '../vocabulary/brand.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
 import type {
   Difference,
   DriftReport,

@@ -1,7 +1,7 @@
-import { inSlices, isPause, mapping, type Work } from '../../events/slices.ts';
 import type { DesiredInterface } from '../../projections/desired/contract.ts';
 import type { Address, ClaimsState, Kernel, Link, NftTable, Route } from '../kernel/contract.ts';
 import { ARCTIC_PROTOCOL } from '../kernel/rt/schema.ts';
+import { inSlices, isPause, mapping, type Work } from '../scheduling/slices.ts';
 import type { Difference, Problem, Reconciler } from './contract.ts';
 import {
   type AddressStep,

@@ -1,4 +1,4 @@
-import type { ServiceId } from '../../events/brand.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
 import type {
   Difference,
   ObserveScope,

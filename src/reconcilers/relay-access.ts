@@ -1,10 +1,11 @@
 /** Gives the access rules the form in which the TCP engine takes them. Pure. */
-import { rangesOf } from '../../events/net/ranges.ts';
+
 import type { DesiredAccess } from '../../projections/desired/contract.ts';
 import { encodeChoice } from '../../projections/desired/engine-choice.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { TproxyAccess } from '../engines/tproxy/contract.ts';
 import { counterOf } from '../rules/access/counters.ts';
+import { rangesOf } from '../vocabulary/net/ranges.ts';
 
 export const toTproxyAccess = (access: DesiredAccess | undefined): TproxyAccess | undefined =>
   access && {

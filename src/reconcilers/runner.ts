@@ -1,9 +1,9 @@
-import type { Position, ServiceId } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { ProjectionName } from '../../projections/history/replay.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
+import type { Position, ServiceId } from '../vocabulary/brand.ts';
+import type { Clock, Random } from '../vocabulary/clock.ts';
 import type { ReconcilerName, Reconcilers, ServiceReconcileStatus } from './contract.ts';
 import { type LoopOptions, ReconcileLoop } from './loop.ts';
 import type { Passable } from './pass.ts';

@@ -1,5 +1,4 @@
 import { hash } from 'node:crypto';
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type {
   DesiredAccess,
   DesiredTproxy,
@@ -18,6 +17,7 @@ import type {
   TproxyPeer,
   TproxyService,
 } from '../engines/tproxy/contract.ts';
+import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { compareItems, describePaths, isSameRoutes } from './compare-items.ts';
 import type { Reconciler } from './contract.ts';
 import type { PlanWithProblems } from './pass.ts';

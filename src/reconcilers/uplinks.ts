@@ -1,11 +1,11 @@
 /** Keeps a routing table for each declared uplink of this host. Its passes count as those of the reconciler `network`. */
 import { hash } from 'node:crypto';
-import type { Uplink } from '../../events/net/uplinks.ts';
 import { UPLINK_TABLES } from '../../projections/desired/marks.ts';
 import type { Kernel, Route, RouteRequest } from '../kernel/contract.ts';
 import { canonicalCidr } from '../kernel/rt/cidr.ts';
 import { isSameRoute } from '../kernel/rt/encode.ts';
 import { ARCTIC_PROTOCOL, KERNEL_PROTOCOL } from '../kernel/rt/schema.ts';
+import type { Uplink } from '../vocabulary/net/uplinks.ts';
 import type { Plan, Reconciler } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { addressOf } from './network/addresses.ts';

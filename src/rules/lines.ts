@@ -7,7 +7,6 @@
  * Every packet of the host's own passes these chains. The kernel compares a port far faster than it searches a set, so the ports come first.
  */
 
-import type { DataPort } from '../../events/net/data-ports.ts';
 import type { IpFamily, NftChain, NftExpression, NftSet, NftTable } from '../kernel/contract.ts';
 import {
   compare,
@@ -29,6 +28,7 @@ import {
   portBytes,
   verdict,
 } from '../kernel/nft/expressions.ts';
+import type { DataPort } from '../vocabulary/net/data-ports.ts';
 import { hooked, TABLES } from './hooks.ts';
 import { accept } from './shared/packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './shared/select.ts';

@@ -1,7 +1,7 @@
 /** The steps that every cluster with their acts can play. Each records its effects, from which the model derives the outcome. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Answer, DryRun } from '../../cli/answers.ts';
-import { dryRunPath } from '../../events/dry-run.ts';
+import { dryRunPath } from '../../src/vocabulary/dry-run.ts';
 import type { Acts, Cluster, Line, Plan, Site, Workload } from './contract.ts';
 import type { EffectName } from './effects.ts';
 import { forkHeadOffice } from './fork.ts';

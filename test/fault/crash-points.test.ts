@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { systemClock } from '../../events/clock.ts';
 import { openLogReader } from '../../events/log/log.ts';
 import { describeFault, verifyLog } from '../../events/proof/verify.ts';
+import { systemClock } from '../../src/vocabulary/clock.ts';
 import { firstSeed } from '../seeds.ts';
 import {
   agentStarted,

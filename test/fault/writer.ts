@@ -5,12 +5,12 @@
  *   node --import=tsx test/fault/writer.ts DATABASE APPENDS
  */
 import { writeSync } from 'node:fs';
-import { systemClock, systemRandom } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { openLog } from '../../events/log/log.ts';
 import { createSigner } from '../../events/proof/ed25519.ts';
 import { createWitness } from '../../events/proof/witness.ts';
+import { systemClock, systemRandom } from '../../src/vocabulary/clock.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import { agentStarted, operator, routeAdded, seedOf } from '../unit/events/given-log.ts';
 
 const [, , path = '', appends = '0'] = process.argv;

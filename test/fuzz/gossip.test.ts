@@ -4,9 +4,9 @@
  * still agree afterwards. FUZZ_SECONDS sets how long.
  */
 import t from 'tap';
-import { atOnce } from '../../events/slices.ts';
 import { GOSSIP_PATH } from '../../src/gossip/messages.ts';
 import { open, seal, sealedHeader } from '../../src/gossip/seal.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
 import { firstSeed } from '../seeds.ts';
 import { seededRandom } from '../simulation/virtual-clock.ts';
 import { type Node, World } from '../simulation/world.ts';

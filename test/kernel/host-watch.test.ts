@@ -1,10 +1,10 @@
 /** The watch follows a real kernel, and each shape of a host gets its roles. */
 import t from 'tap';
-import { systemClock } from '../../events/clock.ts';
 import { rolesOf } from '../../projections/desired/interface-roles.ts';
 import { type HostSnapshot, hopsOf, interfacesOf } from '../../src/host/snapshot.ts';
 import { createHostWatch } from '../../src/host/watch.ts';
 import { createKernel } from '../../src/kernel/kernel.ts';
+import { systemClock } from '../../src/vocabulary/clock.ts';
 import { makeSpaces, mayMakeNamespaces } from './netns.ts';
 
 if (!mayMakeNamespaces()) t.bailout('these tests need root, to make network namespaces');

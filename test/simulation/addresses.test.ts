@@ -1,10 +1,10 @@
 /** The resolver and the choice of a peer's address, on a network that loses, delays and fails. */
 import { setImmediate as turn } from 'node:timers/promises';
 import t from 'tap';
-import type { PeerId } from '../../events/brand.ts';
-import { DEFAULT_PORTS } from '../../events/net/data-ports.ts';
 import { createAddressChoice } from '../../src/desired-state/choose-address.ts';
 import { createResolver } from '../../src/host/resolver.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { DEFAULT_PORTS } from '../../src/vocabulary/net/data-ports.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
 
 const PEER = 'peer_exit' as PeerId;

@@ -1,13 +1,13 @@
 /** Under any partitions, clock skew and restores, a series of exports holds every change exactly once. */
 import t from 'tap';
-import { exportAudit } from '../../events/audit/export.ts';
-import type { ChainEnd } from '../../events/audit/format.ts';
-import { checkSeries, continuationOf, type Part } from '../../events/audit/series.ts';
 import type { Log } from '../../events/log/contract.ts';
 import { openLog } from '../../events/log/log.ts';
-import { atOnce } from '../../events/slices.ts';
-import { isoTime } from '../../events/time/hlc.ts';
 import { createChanges } from '../../projections/history/change.ts';
+import { exportAudit } from '../../src/audit/export.ts';
+import type { ChainEnd } from '../../src/audit/format.ts';
+import { checkSeries, continuationOf, type Part } from '../../src/audit/series.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { seeds } from '../seeds.ts';
 import { verified } from '../unit/events/audit-lab.ts';
 import { agentStarted, operator, temporaryDirectory } from '../unit/events/given-log.ts';

@@ -1,7 +1,7 @@
 /** A late message is no wrong clock, and a wrong clock is found by both hosts. The witness is the simulator's own skew. */
 import t from 'tap';
-import { atOnce } from '../../events/slices.ts';
 import { GOSSIP_PATH } from '../../src/gossip/messages.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
 import { type Node, World } from './world.ts';
 
 function pair(seed: number) {

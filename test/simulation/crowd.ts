@@ -1,9 +1,6 @@
 import { deflateRawSync } from 'node:zlib';
-import type { ClusterId, PeerId } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import { createSigner } from '../../events/proof/ed25519.ts';
-import { atOnce } from '../../events/slices.ts';
 import { Fold } from '../../projections/fold.ts';
 import type { CallResult, Channel } from '../../src/gossip/machine/channel.ts';
 import type { Mark } from '../../src/gossip/machine/core.ts';
@@ -11,6 +8,9 @@ import { createMachine, type Machine } from '../../src/gossip/machine/machine.ts
 import { boundsOf } from '../../src/gossip/machine/skew.ts';
 import type { Reply, Request } from '../../src/gossip/messages.ts';
 import { DEFLATE_FROM } from '../../src/gossip/parameters.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import type { ClusterId, PeerId } from '../../src/vocabulary/brand.ts';
+import type { Clock, Random } from '../../src/vocabulary/clock.ts';
 import { createMemoryLog } from './memory-log.ts';
 import { type Ground, SharedLog } from './shared-log.ts';
 import { EMPTY, sessionWith, standingSessions } from './standing-sessions.ts';

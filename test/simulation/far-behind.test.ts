@@ -1,6 +1,6 @@
 import t from 'tap';
-import { atOnce } from '../../events/slices.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_EVENTS } from '../../src/gossip/parameters.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
 import { World } from './world.ts';
 
 const long = process.env['ARCTIC_LONG'] === '1';

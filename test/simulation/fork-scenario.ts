@@ -1,7 +1,7 @@
 import type { AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
-import { atOnce } from '../../events/slices.ts';
 import { Fold } from '../../projections/fold.ts';
 import { settled } from '../../projections/history/replay.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
 import { createMemoryLog } from './memory-log.ts';
 import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 

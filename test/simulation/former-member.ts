@@ -2,12 +2,13 @@
  * A full member is removed, is replaced or leaves. Its key, all its backups and the license then sign and deliver what they like:
  * in person, under new identities, through a stolen branch, and through a member that missed the removal.
  */
-import type { ClientId, PeerId } from '../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { atOnce, calling } from '../../events/slices.ts';
 import { isLimited } from '../../projections/roles.ts';
 import { decideLeave } from '../../src/commands/peers.ts';
 import { decideReplacePeer } from '../../src/commands/replace.ts';
+import { atOnce, calling } from '../../src/scheduling/slices.ts';
+import type { ClientId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { Disk } from './node.ts';
 import { rightsIn } from './rights.ts';
 import { limitOn, REACH, rolesScene } from './roles-scene.ts';

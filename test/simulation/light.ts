@@ -3,13 +3,13 @@ import type { AnyEvent } from '../../events/envelope.ts';
 import type { Examination } from '../../events/log/receive.ts';
 import { type ChainHead, linkFault } from '../../events/proof/chain.ts';
 import { isPublicKey, type Signer } from '../../events/proof/ed25519.ts';
-import type { HybridClock } from '../../events/time/hlc.ts';
 import type { Channel } from '../../src/gossip/machine/channel-contract.ts';
 import type { Agreement, MachineDeps } from '../../src/gossip/machine/core.ts';
 import { boundsOf } from '../../src/gossip/machine/skew.ts';
 import { GOSSIP_PATH, type Reply, type Request } from '../../src/gossip/messages.ts';
 import type { Sessions } from '../../src/gossip/sessions.ts';
 import type { Verify } from '../../src/identity/contract.ts';
+import type { HybridClock } from '../../src/vocabulary/time/hlc.ts';
 
 /**
  * Stand-ins for what costs most and decides nothing, so that a thousand lives fit into a test: signatures are hashes, keys are

@@ -1,4 +1,4 @@
-import type { Random } from '../../events/clock.ts';
+import type { Random } from '../../src/vocabulary/clock.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';
 
 /**

@@ -1,14 +1,14 @@
-import type { Hlc, PeerId, Position } from '../../events/brand.ts';
 import { CATALOGUE } from '../../events/catalogue.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyEvent, Stream } from '../../events/envelope.ts';
-import { createIds, newEventId } from '../../events/ids.ts';
 import { type Examination, examineBatch } from '../../events/log/receive.ts';
 import { type ChainHead, GENESIS_HASH, hashOf, signTransaction } from '../../events/proof/chain.ts';
 import { publicKeyObject, type Signer } from '../../events/proof/ed25519.ts';
-import type { Work } from '../../events/slices.ts';
-import { createHostClocks, ZERO_HLC } from '../../events/time/hlc.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Hlc, PeerId, Position } from '../../src/vocabulary/brand.ts';
+import type { Clock, Random } from '../../src/vocabulary/clock.ts';
+import { createIds, newEventId } from '../../src/vocabulary/ids.ts';
+import { createHostClocks, ZERO_HLC } from '../../src/vocabulary/time/hlc.ts';
 import { examineLightly } from './light.ts';
 
 export interface MemoryLog extends GossipLog {

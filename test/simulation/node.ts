@@ -1,7 +1,4 @@
-import type { ClusterId, CustomerId, LicenseId, PeerId, Position } from '../../events/brand.ts';
-import type { Clock, Random } from '../../events/clock.ts';
 import type { AnyEvent, AnyNewEvent, StoredEvent } from '../../events/envelope.ts';
-import { createIds } from '../../events/ids.ts';
 import type { Cut } from '../../events/log/contract.ts';
 import { createSigner, type Signer } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
@@ -23,6 +20,9 @@ import { PUSH_ALL_LIMIT } from '../../src/gossip/parameters.ts';
 import { createSessions } from '../../src/gossip/sessions.ts';
 import type { Identity } from '../../src/identity/contract.ts';
 import { verifyRaw } from '../../src/identity/handshake-keys.ts';
+import type { ClusterId, CustomerId, LicenseId, PeerId, Position } from '../../src/vocabulary/brand.ts';
+import type { Clock, Random } from '../../src/vocabulary/clock.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
 import { createLightChannel, lightAgreement, lightSigner, lightVerify, type Post } from './light.ts';
 import { createMemoryLog, type MemoryLog } from './memory-log.ts';
 import type { VirtualTime } from './virtual-clock.ts';

@@ -1,6 +1,6 @@
 /** Idle pairs save heartbeats, and lose nothing by it once there is traffic. The simulated network counts the requests. */
 import t from 'tap';
-import { createIds } from '../../events/ids.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
 import { closedBranch } from '../closed-branches.ts';
 import { World } from './world.ts';
 

@@ -1,9 +1,10 @@
 /** An operator's own record of the rights that were taken away, to compare with what each host believes. */
-import type { ClientId, PeerId } from '../../events/brand.ts';
+
 import { isLimited } from '../../projections/roles.ts';
 import { decideCreateCredential, decideRevokeCredential } from '../../src/commands/credentials.ts';
 import { decideRemovePeer } from '../../src/commands/peers.ts';
 import { hashSecret } from '../../src/identity/secrets.ts';
+import type { ClientId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { rolesScene } from './roles-scene.ts';
 import type { Node } from './world.ts';
 

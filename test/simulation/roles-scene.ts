@@ -1,6 +1,5 @@
 /** A closed cluster in the simulator, whose operators use the real decisions. */
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { createIds } from '../../events/ids.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Decision, DecisionContext } from '../../src/commands/decision.ts';
 import { decideAdmission, decideCreateInvitation } from '../../src/commands/invitations.ts';
@@ -8,6 +7,7 @@ import { decideUpdatePeer } from '../../src/commands/peers.ts';
 import type { RoleCommand } from '../../src/commands/roles.ts';
 import { createInvitationSecret } from '../../src/identity/invitation.ts';
 import { hashSecret } from '../../src/identity/secrets.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
 import { type Node, SYSTEM_CONTEXT, World } from './world.ts';
 
 export const REACH = ['10.2.0.0/16'];

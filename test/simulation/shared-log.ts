@@ -1,8 +1,8 @@
-import type { PeerId, Position } from '../../events/brand.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import { calling } from '../../events/slices.ts';
 import type { Fold } from '../../projections/fold.ts';
 import type { GossipLog } from '../../src/gossip/machine/core.ts';
+import { calling } from '../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../src/vocabulary/brand.ts';
 
 /** The history every host starts with: kept once, however many hosts there are. */
 export interface Ground {

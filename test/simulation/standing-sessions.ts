@@ -1,5 +1,5 @@
-import type { PeerId } from '../../events/brand.ts';
 import { newSession, type Session, type Sessions } from '../../src/gossip/sessions.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
 
 export const EMPTY = new Uint8Array(0);
 

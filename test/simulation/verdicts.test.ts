@@ -4,14 +4,9 @@
  */
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { PeerId, ServiceId } from '../../events/brand.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { createIds, newCorrelationId, newEventId } from '../../events/ids.ts';
 import { openDatabase } from '../../events/log/schema.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
-import { atOnce } from '../../events/slices.ts';
-import { isoTime } from '../../events/time/hlc.ts';
-import type { Verdict } from '../../events/verdict.ts';
 import { exitUses, periodsOf, verdictsAt } from '../../projections/history/periods.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { verdictIn } from '../../projections/verdict/older.ts';
@@ -19,6 +14,11 @@ import { createDamper } from '../../src/agent/damper.ts';
 import { servicesNow } from '../../src/api/verdicts.ts';
 import { createFailover } from '../../src/desired-state/failover.ts';
 import type { UplinkPath } from '../../src/desired-state/standby-only.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import { createIds, newCorrelationId, newEventId } from '../../src/vocabulary/ids.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
 import { seeds } from '../seeds.ts';
 import {
   agentStarted,

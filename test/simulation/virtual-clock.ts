@@ -1,4 +1,4 @@
-import type { Clock, Random } from '../../events/clock.ts';
+import type { Clock, Random } from '../../src/vocabulary/clock.ts';
 
 interface Timer {
   readonly at: number;

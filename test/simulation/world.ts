@@ -1,10 +1,10 @@
-import type { PeerId } from '../../events/brand.ts';
-import type { Random } from '../../events/clock.ts';
-import { ArcticError } from '../../events/errors.ts';
-import { atOnce } from '../../events/slices.ts';
 import type { JoinCommand, PostOptions, PostOutcome } from '../../src/gossip/machine/core.ts';
 import { createInvitationSecret } from '../../src/identity/invitation.ts';
 import { hashSecret } from '../../src/identity/secrets.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Random } from '../../src/vocabulary/clock.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import { Post } from './light.ts';
 import { Node, type NodeOptions, SYSTEM_CONTEXT } from './node.ts';
 import { seededRandom, VirtualTime } from './virtual-clock.ts';

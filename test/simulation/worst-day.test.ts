@@ -1,7 +1,7 @@
 /** Hosts of a star go back to earlier states. Nobody touches a branch, and the operator types only what a refusal prints. */
 import t from 'tap';
-import type { ClientId } from '../../events/brand.ts';
 import { isLimited } from '../../projections/roles.ts';
+import type { ClientId } from '../../src/vocabulary/brand.ts';
 import { hasOtherSeeds, seeds } from '../seeds.ts';
 import type { Disk } from './node.ts';
 import { rightsIn } from './rights.ts';

@@ -3,8 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Clock, Random } from '../../events/clock.ts';
-import { createIds } from '../../events/ids.ts';
 import { openLog } from '../../events/log/log.ts';
 import { createSigner } from '../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
@@ -12,6 +10,8 @@ import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { createProjections } from '../../projections/runner.ts';
 import { createExecutor } from '../../src/commands/execute.ts';
 import type { Identity } from '../../src/identity/contract.ts';
+import type { Clock, Random } from '../../src/vocabulary/clock.ts';
+import { createIds } from '../../src/vocabulary/ids.ts';
 
 export const START = Date.parse('2026-03-01T12:00:00Z');
 

@@ -1,9 +1,10 @@
 /** Puts the access rules on top of a plan's routes. Pure. */
-import type { PeerId } from '../../../events/brand.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
+
 import { accessAt } from '../../../projections/effect/access.ts';
 import type { Routing } from '../../../projections/effect/routing.ts';
 import type { RouteView } from '../../../projections/views.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import { linksOf } from '../sites/spec.ts';
 import type { SiteSpec } from '../spec.ts';
 import type { PlannedRule } from './plan.ts';

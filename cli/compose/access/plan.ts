@@ -1,9 +1,5 @@
 /** Compares the wanted access rules with those of the cluster. Pure. */
-import { type AccessEnd, type AccessTerms, termsKey } from '../../../events/access.ts';
-import type { SiteId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { ruleNumbersText, ruleText } from '../../../events/text/access-text.ts';
+
 import { livingEnds } from '../../../projections/access/ends.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { AccessRuleView, SitesView } from '../../../projections/views.ts';
@@ -11,6 +7,11 @@ import { ruleAdded } from '../../../src/commands/access/rules.ts';
 import { rulesWithoutSite } from '../../../src/commands/access/site-deletion.ts';
 import { requireTerms } from '../../../src/commands/access/terms.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { type AccessEnd, type AccessTerms, termsKey } from '../../../src/vocabulary/access.ts';
+import type { SiteId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { ruleNumbersText, ruleText } from '../../../src/vocabulary/text/access-text.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SitePlan } from '../sites/plan.ts';
 import { planContext } from '../sites/staged.ts';

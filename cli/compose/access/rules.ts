@@ -1,7 +1,13 @@
 /** Checks the `access` section of a file, and reports each fault at its place. */
-import { type AccessTerms, isAccessGroup, MAX_ACCESS_RULES, termsKey } from '../../../events/access.ts';
-import { ArcticError } from '../../../events/errors.ts';
+
 import { looksLikeAddress, requireReason, requireTerms } from '../../../src/commands/access/terms.ts';
+import {
+  type AccessTerms,
+  isAccessGroup,
+  MAX_ACCESS_RULES,
+  termsKey,
+} from '../../../src/vocabulary/access.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { Placed } from '../reader.ts';

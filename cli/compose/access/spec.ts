@@ -1,12 +1,13 @@
 /** Access rules in cluster.yaml. The agent's own decisions check them, on the sites of the file or the plan. Pure. */
-import { ACCESS_ACTIONS, type AccessEnd, type AccessTerms } from '../../../events/access.ts';
-import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
-import { PROTOCOLS, portRanges } from '../../../events/net/route-choice.ts';
-import { rowsOf } from '../../../events/setting.ts';
-import { endText } from '../../../events/text/access-text.ts';
+
 import { livingEnds } from '../../../projections/access/ends.ts';
 import type { AccessRuleView, SitesView } from '../../../projections/views.ts';
 import type { RuleSettings } from '../../../src/commands/access/terms.ts';
+import { ACCESS_ACTIONS, type AccessEnd, type AccessTerms } from '../../../src/vocabulary/access.ts';
+import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
+import { PROTOCOLS, portRanges } from '../../../src/vocabulary/net/route-choice.ts';
+import { rowsOf } from '../../../src/vocabulary/setting.ts';
+import { endText } from '../../../src/vocabulary/text/access-text.ts';
 import { literal } from '../interpolation.ts';
 import { viewOf } from '../sites/spec.ts';
 

@@ -1,14 +1,15 @@
 /** Completes the services of a file with those that the agent's decisions derive from its sites. Pure. */
-import type { ServiceId } from '../../../events/brand.ts';
-import { choiceOf } from '../../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import { atOnce } from '../../../events/slices.ts';
+
 import { linkKey, linkServices } from '../../../projections/sites/links.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
 import { adoptServices } from '../../../src/commands/sites/layout.ts';
 import { relink } from '../../../src/commands/sites/links.ts';
 import { deleteSite } from '../../../src/commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
+import { choiceOf } from '../../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import type { ServiceState } from '../cluster-state.ts';
 import { type RouteSpec, type ServiceSpec, settingsFrom } from '../spec.ts';
 import { isSameValue, type SitePlan } from './plan.ts';

@@ -1,7 +1,8 @@
 /** The sites that a rollback returns to. Pure. */
-import { EXIT } from '../../../events/errors.ts';
-import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
+
 import type { AccessRuleView, SiteLayout, SiteView } from '../../../projections/views.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
+import { ADDED_SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
 import { Failure } from '../../failure.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';

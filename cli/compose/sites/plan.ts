@@ -1,5 +1,5 @@
 /** Compares the wanted sites with those of the cluster. Pure. */
-import { SITE_SETTINGS } from '../../../events/site-settings.ts';
+import { SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SiteState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';

@@ -1,5 +1,5 @@
-import { EXIT } from '../../../events/errors.ts';
-import { FEATURES, supports } from '../../../events/features.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
+import { FEATURES, supports } from '../../../src/vocabulary/features.ts';
 import type { Peer, Service } from '../../answers.ts';
 import type { Client } from '../../client/client.ts';
 import { Failure } from '../../failure.ts';

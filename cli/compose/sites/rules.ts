@@ -1,16 +1,17 @@
 /** Checks the sites of a file with the agent's decisions, and recognizes the listed services that connect them. */
-import type { PeerId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { SITE_SETTINGS } from '../../../events/site-settings.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { didYouMean } from '../../../events/text/suggest.ts';
+
 import { linkName } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
 import { setLinks, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
 import { valuesAfter } from '../../../src/commands/sites/settings.ts';
 import { transactionOn } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
+import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
+import { didYouMean } from '../../../src/vocabulary/text/suggest.ts';
 import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';

@@ -2,9 +2,7 @@
  * Sites in cluster.yaml. A plan holds the services between hub and branches, the links, like any other service, so it can be previewed
  * before the peers have joined. This file presents the sites of a file to the agent's rules in projections/sites. Pure.
  */
-import type { Cidr, PeerId, SiteId } from '../../../events/brand.ts';
-import { isNarrowed } from '../../../events/net/route-choice.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
+
 import { isForInternet } from '../../../projections/sites/internet.ts';
 import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import {
@@ -18,6 +16,9 @@ import {
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
 import type { SiteLayout, SitesView } from '../../../projections/views.ts';
+import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
+import { isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
+import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import { hasSite, type Sides } from '../../text/route-sides.ts';
 import { type PeerSpec, type RouteSpec, type ServiceSpec, type SiteSpec, settingsFrom } from '../spec.ts';
 

@@ -1,12 +1,12 @@
 /** Presents the state of a plan to the agent's decisions. Names stand for the ids of sites and peers, which may not exist yet. Pure. */
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { linkPriority } from '../../../projections/sites/links.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import type { ServiceState, SiteState } from '../cluster-state.ts';
 import { SERVICE_FIELDS, type ServiceSpec, type SiteSpec } from '../spec.ts';
 import { farSideOf, viewOf } from './spec.ts';

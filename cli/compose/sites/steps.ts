@@ -1,6 +1,6 @@
 /** The steps that change sites, in an order that the agent accepts. Pure. */
-import { ADDED_SITE_SETTINGS } from '../../../events/site-settings.ts';
-import type { BranchReach } from '../../../events/sites.ts';
+import { ADDED_SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
+import type { BranchReach } from '../../../src/vocabulary/sites.ts';
 import type { SiteSpec } from '../spec.ts';
 import { LAYOUT_FIELDS, type SiteChange, type SitePlan } from './plan.ts';
 import { layoutOf } from './spec.ts';

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { openDatabaseReadOnly } from '../../../events/log/schema.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { type Bootstrapped, callerOf, createCluster, eventually } from '../../../test/e2e/scenes/cluster.ts';
 import type { Lab, LabAgent } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';

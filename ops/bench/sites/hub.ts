@@ -3,10 +3,10 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from 'nod
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Database from 'better-sqlite3';
-import type { PeerId } from '../../../events/brand.ts';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
-import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { SYSTEM } from '../../../src/gossip/machine/core.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
+import { createIds, newCorrelationId } from '../../../src/vocabulary/ids.ts';
 import { closedBranch } from '../../../test/closed-branches.ts';
 import { createLab, type LabAgent, until } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';

@@ -1,8 +1,8 @@
 import { Type } from 'typebox';
 import { ClusterIdField } from '../../../events/catalogue/fields.ts';
-import { PROTOCOLS } from '../../../events/net/route-choice.ts';
-import { ADDED_ROUTE_SETTINGS } from '../../../events/route-settings.ts';
 import { settingFields } from '../../../src/api/schemas/fields.ts';
+import { PROTOCOLS } from '../../../src/vocabulary/net/route-choice.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../../src/vocabulary/route-settings.ts';
 import { ClusterFile } from '../cluster.ts';
 import { Count, Nullable, oneOf, strict, Texts } from './strict.ts';
 

@@ -1,10 +1,10 @@
 /** Sign-in links of the console. A link holds a code, which this agent exchanges once for a token with read scopes. */
 import { Type } from 'typebox';
-import type { ClientId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { covers, SCOPES, type Scope } from '../../commands/scopes.ts';
 import { createSecret, hashSecret } from '../../identity/secrets.ts';
+import type { ClientId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { type ApiContext, type App, emptyBody } from '../context.ts';
 import { consoleIsOff } from '../handlers/console.ts';
 import { strict } from '../schemas/fields.ts';

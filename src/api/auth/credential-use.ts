@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import type { ClientId } from '../../../events/brand.ts';
-import type { Clock } from '../../../events/clock.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
 import type { Executor } from '../../commands/execute.ts';
+import type { ClientId } from '../../vocabulary/brand.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 /** An event an hour and client is enough to see a forgotten credential, and an idle cluster writes none. */
 const RECORD_EVERY_MS = 3_600_000;

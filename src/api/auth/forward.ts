@@ -1,12 +1,12 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
-import { ArcticError, FORWARDING_POINTER } from '../../../events/errors.ts';
-import { secured } from '../../../events/net/endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { requireFeature } from '../../commands/features.ts';
 import type { Way } from '../../gossip/contract.ts';
 import { networkOf } from '../../identity/network.ts';
+import { ArcticError, FORWARDING_POINTER } from '../../vocabulary/errors.ts';
+import { secured } from '../../vocabulary/net/endpoint.ts';
 import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { givenReason } from '../http/preconditions.ts';

@@ -1,8 +1,4 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { PeerId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { parsePeerId } from '../../../events/ids.ts';
-import { calling } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import {
   limitedRefusal,
@@ -13,6 +9,10 @@ import {
 } from '../../commands/gate.ts';
 import { isMember } from '../../commands/peers.ts';
 import { covers, isSyncOnly, knownScopes, type Scope } from '../../commands/scopes.ts';
+import { calling } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { parsePeerId } from '../../vocabulary/ids.ts';
 import type { ApiContext, Caller } from '../context.ts';
 import { clientAddress, isLocal } from '../http/proxy.ts';
 import { badHeader, challenge, HttpRefusal } from '../http/refusal.ts';

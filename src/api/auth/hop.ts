@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto';
-import type { PeerId } from '../../../events/brand.ts';
-import type { Clock } from '../../../events/clock.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { parsePeerId } from '../../../events/ids.ts';
 import { isPublicKey, publicKeyObject, verify } from '../../../events/proof/ed25519.ts';
-import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
 import type { Views } from '../../../projections/views.ts';
 import type { Identity } from '../../identity/contract.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { parsePeerId } from '../../vocabulary/ids.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 
 /**
  * A forwarded request carries `X-Arctic-Hop: <forwarder> <milliseconds> <client address> <signature>`. The member that

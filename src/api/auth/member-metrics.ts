@@ -3,11 +3,11 @@
  * site or another exporter, and cannot fill the memory of Prometheus with series.
  */
 import { hash } from 'node:crypto';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
-import type { Clock } from '../../../events/clock.ts';
-import type { Work } from '../../../events/slices.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../vocabulary/brand.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { sampleLine } from '../http/exposition.ts';
 
 /** A service has about 40 series of 150 bytes at each end, so these allow about 500 services on one site. */

@@ -1,13 +1,13 @@
 import formbody from '@fastify/formbody';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyRequest } from 'fastify';
-import { ArcticError } from '../../../events/errors.ts';
-import { parseClientId } from '../../../events/ids.ts';
 import { misplacedCredential, refuseLockedOut, revokedCredential } from '../../commands/gate.ts';
 import { covers, knownScopes, parseScopes, SCOPES } from '../../commands/scopes.ts';
 import { networkOf } from '../../identity/network.ts';
 import { secretMatches } from '../../identity/secrets.ts';
 import { TOKEN_SECONDS } from '../../identity/tokens.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { parseClientId } from '../../vocabulary/ids.ts';
 import type { ApiContext, App } from '../context.ts';
 import { baseUrl } from '../http/proxy.ts';
 import { challenge, HttpRefusal } from '../http/refusal.ts';

@@ -1,6 +1,6 @@
 /** `API_OPERATOR_NETWORKS`: the addresses to which the agent shows its console and the operator's API. */
 import type { FastifyRequest } from 'fastify';
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { clientAddress, isOwnSocket, isRelayed, withinAny } from '../http/proxy.ts';
 
 /** The result throws for a request from elsewhere. This host itself always passes, and without networks everybody does. */

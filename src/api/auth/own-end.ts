@@ -1,10 +1,10 @@
 /** A limited member speaks only for its own end of its own services. Its other claims are taken out of its answers. */
 import type { LogReader } from '../../../events/log/contract.ts';
-import type { Work } from '../../../events/slices.ts';
 import type { NameOf } from '../../../events/text/describe.ts';
-import type { Verdict } from '../../../events/verdict.ts';
 import { sidesEver } from '../../../projections/history/service-ends.ts';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { Verdict } from '../../vocabulary/verdict.ts';
 
 type Row = Record<string, unknown>;
 const isRow = (value: unknown): value is Row => typeof value === 'object' && value !== null;

@@ -1,7 +1,7 @@
 /** Decides which requests may arrive without TLS, before any handler sees them. */
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
-import { ArcticError } from '../../../events/errors.ts';
 import { isSyncOnly } from '../../commands/scopes.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import type { ApiContext } from '../context.ts';
 import { errorBody } from '../http/error-answers.ts';
 import { isEncrypted, isOwnSocket, plainAddress, withinAny } from '../http/proxy.ts';

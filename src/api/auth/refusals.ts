@@ -1,13 +1,13 @@
 /** Records the refused changes and failed sign-ins of known credentials as local events, within bounds. */
 import type { FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
-import type { ClientId } from '../../../events/brand.ts';
-import type { Clock } from '../../../events/clock.ts';
-import { isDryRun } from '../../../events/dry-run.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { ArcticError } from '../../../events/errors.ts';
 import type { AppendContext, Log } from '../../../events/log/contract.ts';
 import { isId } from '../../../events/text/describe.ts';
+import type { ClientId } from '../../vocabulary/brand.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import { isDryRun } from '../../vocabulary/dry-run.ts';
+import type { ArcticError } from '../../vocabulary/errors.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 
 /** The change was not allowed. A request that is malformed, or at odds with the state, is its sender's mistake and is not recorded. */

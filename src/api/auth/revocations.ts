@@ -1,10 +1,10 @@
 /** Access tokens that were revoked before their expiry. Every member accepts a token, so its revocation is an event. */
 import type { AnyNewEvent, Entry, StoredEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/log/outline.ts';
-import { calling } from '../../../events/slices.ts';
 import { CLOCK_TOLERANCE_SECONDS, type TokenClaims } from '../../identity/tokens.ts';
+import { calling } from '../../scheduling/slices.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { newCorrelationId } from '../../vocabulary/ids.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 import type { ApiDeps } from '../ports.ts';
 

@@ -7,13 +7,13 @@ import type { Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { TLSSocket } from 'node:tls';
 import ipaddr from 'ipaddr.js';
-import type { ServiceId } from '../../../events/brand.ts';
-import { isWithin } from '../../../events/net/route-choice.ts';
 import { isLimited, limitedMembers } from '../../../projections/roles.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../../projections/views.ts';
 import type { ServiceClient } from '../../engines/tproxy/contract.ts';
 import { tcpSocketOf } from '../../identity/tcp-socket.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { isWithin } from '../../vocabulary/net/route-choice.ts';
 
 /** Whether a full member stands behind the client's address. A limited member can state any address. */
 function isVerified(views: Views, service: ServiceView, { address, hubs }: ServiceClient): boolean {

@@ -4,14 +4,14 @@
  */
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { PeerId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { supports } from '../../../events/features.ts';
-import { parseClientId } from '../../../events/ids.ts';
 import { fullMembers } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { parseClientId } from '../../vocabulary/ids.ts';
 import type { ApiContext, Caller } from '../context.ts';
 import { givenReason } from '../http/preconditions.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';

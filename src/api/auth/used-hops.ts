@@ -1,8 +1,9 @@
 /** Makes each signed request of a limited member count once, also across a restart of this agent. */
-import type { Clock } from '../../../events/clock.ts';
+
 import type { Log } from '../../../events/log/contract.ts';
-import { calling } from '../../../events/slices.ts';
-import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
+import { calling } from '../../scheduling/slices.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { SignedHop } from './hop.ts';
 
 /** The stored time runs this far ahead, so that a burst of changes writes it once. No restart is faster. */

@@ -1,12 +1,12 @@
 import { LicenseDocument } from '../../../events/catalogue/license.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { timeOf } from '../../../events/time/hlc.ts';
 import { decideBootstrap } from '../../commands/bootstrap.ts';
 import { decideReplaceLicense } from '../../commands/license.ts';
 import { covers } from '../../commands/scopes.ts';
 import { requireBootstrapWindow } from '../../commands/unclaimed.ts';
 import { verifyLicense } from '../../identity/license.ts';
 import { createSecret, hashSecret } from '../../identity/secrets.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { timeOf } from '../../vocabulary/time/hlc.ts';
 import { type ApiContext, type App, commandOf } from '../context.ts';
 import { isOwnSocket, isRelayed } from '../http/proxy.ts';
 import { licenseResource } from '../resources.ts';

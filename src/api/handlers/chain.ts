@@ -1,11 +1,11 @@
 /** The part of `which` that concerns hubs: this host's decision as one, and whether the exit is one. */
 
-import type { Cidr, PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import { familyOf } from '../../../events/net/cidr.ts';
-import { protocolNumber } from '../../../events/net/route-choice.ts';
 import { addressesOf } from '../../../projections/desired/route-table.ts';
 import { type Lookup, lookUpRoute } from '../../../projections/lookup.ts';
+import type { Cidr, PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
+import { protocolNumber } from '../../vocabulary/net/route-choice.ts';
 import type { ApiContext } from '../context.ts';
 import { servicesNow } from '../verdicts.ts';
 

@@ -1,10 +1,10 @@
 import type { Static } from 'typebox';
-import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { inSlices, mapping } from '../../../events/slices.ts';
 import type { Views } from '../../../projections/views.ts';
 import { type Change, decideChanges } from '../../commands/changes.ts';
 import type { RouteName } from '../../commands/routes.ts';
+import { inSlices, mapping } from '../../scheduling/slices.ts';
+import type { PeerId, Position, ServiceId } from '../../vocabulary/brand.ts';
 import { type ApiContext, type App, readingCommand } from '../context.ts';
 import { type Change as ChangeSchema, ChangesBody } from '../schemas/changes.ts';
 import { refuseLostChoices, refuseLostSites } from './older-compose.ts';

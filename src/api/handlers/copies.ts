@@ -1,17 +1,17 @@
-/** Serves a full member's copies of the other members' records (events/audit/copies.ts): as a file, and as answers about the past. */
+/** Serves a full member's copies of the other members' records (src/audit/copies.ts): as a file, and as answers about the past. */
 import { Readable } from 'node:stream';
 import { Type } from 'typebox';
-import { writeCopyFile } from '../../../events/audit/copy-file.ts';
-import { buildCopyLog, type Copy } from '../../../events/audit/copy-log.ts';
-import type { PeerId } from '../../../events/brand.ts';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { readerOn } from '../../../events/log/log.ts';
 import { openScratchDatabase } from '../../../events/log/schema.ts';
-import { pauseIfDue } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import { writeCopyFile } from '../../audit/copy-file.ts';
+import { buildCopyLog, type Copy } from '../../audit/copy-log.ts';
 import { isMember } from '../../commands/peers.ts';
+import { pauseIfDue } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { ApiContext, App } from '../context.ts';
 import { createWorkBudget, type WorkBudget } from '../limits/work-budget.ts';
 import { type OfflineApi, offlineApiOn } from '../offline.ts';

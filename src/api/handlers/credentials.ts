@@ -1,8 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from 'typebox';
-import type { ClientId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import {
   decideCreateCredential,
   decideRenameCredential,
@@ -13,6 +10,9 @@ import {
 } from '../../commands/credentials.ts';
 import { parseScopes } from '../../commands/scopes.ts';
 import { createSecret, hashSecret } from '../../identity/secrets.ts';
+import type { ClientId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { type ApiContext, type App, commandOf, etag } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { credentialResource } from '../resources.ts';

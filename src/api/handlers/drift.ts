@@ -1,6 +1,4 @@
 import { Type } from 'typebox';
-import { inSlices } from '../../../events/slices.ts';
-import { isDrift } from '../../../events/text/deviation-text.ts';
 import {
   driftAt,
   driftSince,
@@ -12,6 +10,8 @@ import type { EpisodeQuestion } from '../../../projections/history/episodes.ts';
 import { instant } from '../../../projections/history/periods.ts';
 import { trafficDrift } from '../../../projections/history/problems.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import { isDrift } from '../../vocabulary/text/deviation-text.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, recentIn } from '../http/moment.ts';

@@ -1,13 +1,13 @@
 /** The twin of a change under `/v1/dry-run`. It runs the change's own handler, which the executor ends before the append. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { Type } from 'typebox';
-import { dryRunPath, MAX_NETWORKS_LENGTH, parseNetworks } from '../../../events/dry-run.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { inSlices } from '../../../events/slices.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
 import { withoutPeerNames } from '../../../projections/effect/routing.ts';
 import { DryRun } from '../../commands/dry-run.ts';
 import { covers } from '../../commands/scopes.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import { dryRunPath, MAX_NETWORKS_LENGTH, parseNetworks } from '../../vocabulary/dry-run.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { lackingScope } from '../auth/gatekeeper.ts';
 import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';

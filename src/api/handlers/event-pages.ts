@@ -1,9 +1,9 @@
-import type { Position } from '../../../events/brand.ts';
 import type { StoredEvent } from '../../../events/envelope.ts';
 import type { Log, ReadFilter } from '../../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../../events/log/outline.ts';
-import type { Work } from '../../../events/slices.ts';
 import { lossesOf } from '../../../projections/history/losses.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { Position } from '../../vocabulary/brand.ts';
 
 /** Positions that one query covers. A filter by actor or time reads each of them, in about 2 ms together. */
 export const SPAN = 2_000;

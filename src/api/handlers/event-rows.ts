@@ -2,11 +2,9 @@ import type { Evidence, StoredEvent } from '../../../events/envelope.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
 import { standingOf, wasLimited } from '../../../events/roles/standing.ts';
-import type { Work } from '../../../events/slices.ts';
 import { actorName } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import type { Directory } from '../../../projections/history/directory.ts';
 import {
   type Conflicts,
@@ -15,6 +13,8 @@ import {
   type ToldOutcome,
 } from '../../../projections/history/remarks.ts';
 import type { Projections } from '../../../projections/runner.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 
 type ToldEvent = StoredEvent & {
   readonly evidence?: Evidence['reason'];

@@ -1,6 +1,6 @@
-import { isoTime } from '../../../events/time/hlc.ts';
-import { lapseText } from '../../../events/time/period.ts';
 import { type Check, readiness } from '../../health/evaluate.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import { lapseText } from '../../vocabulary/time/period.ts';
 import { readinessFacts } from '../conditions.ts';
 import type { ApiContext, App } from '../context.ts';
 import { LogLevelBody, ReadinessQuery } from '../schemas/health.ts';

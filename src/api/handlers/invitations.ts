@@ -1,6 +1,4 @@
 import { Type } from 'typebox';
-import { ArcticError } from '../../../events/errors.ts';
-import { isoTime, timeText } from '../../../events/time/hlc.ts';
 import { namesIn } from '../../../projections/names.ts';
 import type { InvitationView } from '../../../projections/views.ts';
 import { requireLicense } from '../../commands/gate.ts';
@@ -18,6 +16,8 @@ import { isUnclaimed } from '../../commands/unclaimed.ts';
 import { createInvitationSecret } from '../../identity/invitation.ts';
 import { hashSecret } from '../../identity/secrets.ts';
 import { createWelcomeDesk, type SiteOffer } from '../../identity/welcome.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime, timeText } from '../../vocabulary/time/hlc.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { hubRoutesFor } from '../hub-routes.ts';

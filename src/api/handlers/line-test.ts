@@ -1,14 +1,14 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
-import type { ServiceId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { BOUNDS, gainOf, type LineFigures, verdictOf } from '../../../events/line-test.ts';
-import { authorityOf } from '../../../events/net/endpoint.ts';
-import { calling } from '../../../events/slices.ts';
 import type { PeerView, ServiceView } from '../../../projections/views.ts';
 import { decideRecordLineTest, requireTestEntry, requireTestExit } from '../../commands/line-test.ts';
 import { requireService } from '../../commands/services.ts';
 import { portsReason } from '../../health/closed-ports.ts';
+import { calling } from '../../scheduling/slices.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { authorityOf } from '../../vocabulary/net/endpoint.ts';
 import { forwardTo } from '../auth/forward.ts';
 import { HOP_HEADER } from '../auth/hop.ts';
 import { type ApiContext, type App, actorOf, emptyBody } from '../context.ts';

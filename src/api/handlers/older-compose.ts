@@ -2,12 +2,13 @@
  * The compose commands of 1.4 and 1.5 read a narrowed route without its choice. Their rollback or export would bring it back as a
  * plain route, which is wider.
  */
-import { ArcticError } from '../../../events/errors.ts';
-import { FEATURES, supports } from '../../../events/features.ts';
+
 import type { Log } from '../../../events/log/contract.ts';
-import { isNarrowed } from '../../../events/net/route-choice.ts';
-import { forEachOf, type Work } from '../../../events/slices.ts';
 import type { Change } from '../../commands/changes.ts';
+import { forEachOf, type Work } from '../../scheduling/slices.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { FEATURES, supports } from '../../vocabulary/features.ts';
+import { isNarrowed } from '../../vocabulary/net/route-choice.ts';
 
 const versionOf = (userAgent: string | undefined) => /^arctic-cli\/(v\d\S*)/.exec(userAgent ?? '')?.[1];
 

@@ -1,7 +1,5 @@
 import { Type } from 'typebox';
-import type { RouteKey, ServiceId } from '../../../events/brand.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
-import { inSlices } from '../../../events/slices.ts';
 import {
   decideAddRoutes,
   decideDeleteRoute,
@@ -12,6 +10,8 @@ import {
   withIpv6Twins,
 } from '../../commands/routes.ts';
 import { requireService } from '../../commands/services.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import type { RouteKey, ServiceId } from '../../vocabulary/brand.ts';
 import { type ApiContext, type App, commandOf, etag, readingCommand } from '../context.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { routeResource } from '../resources.ts';

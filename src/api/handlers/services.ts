@@ -1,11 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { ServiceId } from '../../../events/brand.ts';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
-import { addedValues, routeWithoutAdded, withoutAdded } from '../../../events/service-settings.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import type { FlowEffect } from '../../commands/flows.ts';
 import { decideReverseService } from '../../commands/reverse.ts';
@@ -15,6 +12,9 @@ import {
   decideUpdateService,
   requireService,
 } from '../../commands/services.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { addedValues, routeWithoutAdded, withoutAdded } from '../../vocabulary/service-settings.ts';
 import { type ApiContext, type App, commandOf, emptyBody, etag } from '../context.ts';
 import { lazyList } from '../http/json.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';

@@ -1,8 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { Work } from '../../../events/slices.ts';
-import { inSlices } from '../../../events/slices.ts';
 import { networksEverNamed } from '../../../projections/history/named-networks.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
@@ -19,6 +17,8 @@ import { setLink } from '../../commands/sites/second-paths.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
 import { createSite, deleteSite, namedSiteEvents, updateSite } from '../../commands/sites/sites.ts';
 import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import { inSlices } from '../../scheduling/slices.ts';
 import { configuredSites, shownLayout } from '../configured-sites.ts';
 import { type ApiContext, type App, commandOf, emptyBody } from '../context.ts';
 import { hubRoutesFor } from '../hub-routes.ts';

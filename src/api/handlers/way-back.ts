@@ -1,12 +1,12 @@
-import type { ServiceId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { splitAddress } from '../../../events/net/address.ts';
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import { limitedRefusal } from '../../commands/gate.ts';
 import { requireService } from '../../commands/services.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { splitAddress } from '../../vocabulary/net/address.ts';
 import type { ApiContext, App } from '../context.ts';
 import { ServiceParams } from '../schemas/services.ts';
 import { checkWayBack, type Server } from '../way-back.ts';

@@ -1,5 +1,5 @@
 import type { FastifyReply } from 'fastify';
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { HttpRefusal } from './refusal.ts';
 
 /** No client receives it. The status is nginx's, and keeps the end of the work out of the error log. */

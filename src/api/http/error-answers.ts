@@ -1,7 +1,7 @@
 import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import type { Static } from 'typebox';
-import { ArcticError, ERRORS, type ErrorDetail } from '../../../events/errors.ts';
+import { ArcticError, ERRORS, type ErrorDetail } from '../../vocabulary/errors.ts';
 import type { TokenError } from '../schemas/oauth.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { badHeader, challenge, HttpRefusal, oauthText } from './refusal.ts';

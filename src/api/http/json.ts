@@ -1,6 +1,6 @@
 /** Serialises answers in slices, to the same bytes as `JSON.stringify`. An answer must not change once its handler has returned it. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { inSlices } from '../../../events/slices.ts';
+import { inSlices } from '../../scheduling/slices.ts';
 import { clientGone } from './client-gone.ts';
 import { type LargeBody, largeBody } from './large-body.ts';
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import type { Work } from '../../../events/slices.ts';
+import type { Work } from '../../scheduling/slices.ts';
 
 /** Small enough for V8's young generation, and for the progress of a slow reader to show. */
 const CHUNK_CHARACTERS = 65_536;

@@ -1,9 +1,9 @@
 import { Type } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
-import { endOfMs, formatHlc, isoTime } from '../../../events/time/hlc.ts';
-import { type Moment as HistoryMoment, MOMENT_SHAPE, momentOf } from '../../../events/time/moment.ts';
+import type { Position } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { endOfMs, formatHlc, isoTime } from '../../vocabulary/time/hlc.ts';
+import { type Moment as HistoryMoment, MOMENT_SHAPE, momentOf } from '../../vocabulary/time/moment.ts';
 
 /** A query parameter that names a moment. */
 export const Moment = Type.String({

@@ -1,7 +1,7 @@
 /** A full member before 1.10 discards the whole answer of a limited member if it has a cause that is new. So it gets the nearest old one. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { supports } from '../../../events/features.ts';
 import { fullMembers } from '../../../projections/roles.ts';
+import { supports } from '../../vocabulary/features.ts';
 import { HOP_HEADER } from '../auth/hop.ts';
 import type { ApiContext } from '../context.ts';
 import { serialise } from './json.ts';

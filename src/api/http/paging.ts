@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 
 const DEFAULT_LIMIT = 100;
 const MAX_LIMIT = 1_000;

@@ -3,8 +3,8 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
 import { decodeReason, REASON_HEADER } from '../../../events/explanation.ts';
-import { isPause, type Work } from '../../../events/slices.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
+import { isPause, type Work } from '../../scheduling/slices.ts';
 import { badHeader } from './refusal.ts';
 
 const hash = (data: string | Float64Array): string => createHash('sha256').update(data).digest('hex');

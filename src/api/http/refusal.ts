@@ -1,4 +1,4 @@
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 
 interface Wire {
   /** Replaces the status of the error's code. */

@@ -1,7 +1,7 @@
 /** Plain HTTP and TLS on one port. */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { hasWholeHello, MAX_HELLO_BYTES, TLS_HANDSHAKE } from './client-hello.ts';
 
 export interface SharedPort {

@@ -4,7 +4,7 @@ import { Compile, type Validator } from 'typebox/compile';
 import type { TLocalizedValidationError } from 'typebox/error';
 import { Settings } from 'typebox/system';
 import { Errors } from 'typebox/value';
-import { ArcticError, type ErrorDetail, schemaFaultText } from '../../../events/errors.ts';
+import { ArcticError, type ErrorDetail, schemaFaultText } from '../../vocabulary/errors.ts';
 
 const MAX_DETAILS = 20;
 /** TypeBox stops at 8 errors by default, and one fault in a union costs several for each branch. */

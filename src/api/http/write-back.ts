@@ -1,7 +1,7 @@
 /** A PUT accepts the whole resource as a GET returned it, and ignores the fields that it cannot change. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { type TProperties, Type } from 'typebox';
-import { isDryRun } from '../../../events/dry-run.ts';
+import { isDryRun } from '../../vocabulary/dry-run.ts';
 import type { Operation } from '../schemas/operation.ts';
 
 /** The fields of a PUT's answer that its body lacks. */

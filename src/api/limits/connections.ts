@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 const LIMITS = {
   total: 4_096,

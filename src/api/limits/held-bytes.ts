@@ -1,4 +1,4 @@
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 
 /** So much of any message is held uncounted: the connections are bounded, and a handshake in a flood still begins. */
 const FREE_BYTES = 8_192;

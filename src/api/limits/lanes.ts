@@ -1,7 +1,7 @@
 /** Admission of expensive requests. Each kind has a lane with a few slots, so that a flood of one kind delays no other. */
 import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
-import { ArcticError } from '../../../events/errors.ts';
-import { nextSlice } from '../../../events/slices.ts';
+import { nextSlice } from '../../scheduling/slices.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { wantsEventStream } from '../http/negotiation.ts';
 import { HttpRefusal } from '../http/refusal.ts';

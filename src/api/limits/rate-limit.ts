@@ -1,4 +1,4 @@
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 export interface RateLimitOptions {
   /** Requests that may come at once. */

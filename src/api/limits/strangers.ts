@@ -5,9 +5,9 @@
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
-import type { Clock } from '../../../events/clock.ts';
 import { networkOf } from '../../identity/network.ts';
 import { tcpSocketOf } from '../../identity/tcp-socket.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 /**
  * Milliseconds of CPU, estimated from the worst cases of ops/bench/strangers.ts: a TLS handshake with P-384, and a body in chunks of

@@ -1,5 +1,5 @@
 /** Bounds the work on data that another member has written. Such data can make any loop long, also one that has no `yield`. */
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 /** Without a turn of the event loop. An honest record needs a hundredth of this, and the unit's watchdog allows 30 s. */
 const MAX_TURN_MS = 2_000;

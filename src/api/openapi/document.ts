@@ -2,8 +2,8 @@
 import { STATUS_CODES } from 'node:http';
 import type { RouteOptions } from 'fastify';
 import { type TSchema, Type } from 'typebox';
-import { ERRORS } from '../../../events/errors.ts';
 import { SCOPES } from '../../commands/scopes.ts';
+import { ERRORS } from '../../vocabulary/errors.ts';
 import { type App, emptyBody } from '../context.ts';
 import { pathPrefix } from '../http/proxy.ts';
 import { readOnlyFields } from '../http/write-back.ts';

@@ -8,7 +8,7 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
 import { DroppedChange } from '../../../events/catalogue/rewind.ts';
-import { RIGHTS } from '../../../events/remedy.ts';
+import { RIGHTS } from '../../vocabulary/remedy.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { ConditionAbout } from './incidents.ts';
 import { OverUplinks, Peer } from './peers.ts';

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { EFFECT_KINDS, type Effect as EffectData } from '../../../events/effect.ts';
-import { PROTOCOLS } from '../../../events/net/route-choice.ts';
+import { EFFECT_KINDS, type Effect as EffectData } from '../../vocabulary/effect.ts';
+import { PROTOCOLS } from '../../vocabulary/net/route-choice.ts';
 import { CidrText, Nullable, RouteNumber, strict, Time } from './fields.ts';
 import { Route } from './routes.ts';
 

@@ -1,7 +1,7 @@
 import { type TArray, type TOptional, type TSchema, type TUnsafe, Type } from 'typebox';
 import { ReachField } from '../../../events/catalogue/role.ts';
 import { schemaOf } from '../../../events/catalogue/service.ts';
-import type { Row } from '../../../events/setting.ts';
+import type { Row } from '../../vocabulary/setting.ts';
 
 export const strict = { additionalProperties: false } as const;
 export const Nullable = <S extends TSchema>(schema: S, options: { readonly description?: string } = {}) =>

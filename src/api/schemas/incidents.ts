@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { About } from '../../../events/about.ts';
+import { About } from '../../vocabulary/about.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 export const BeganBy = Type.Optional(

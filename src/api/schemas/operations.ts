@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
-import { BundleSeal } from '../../../events/audit/bundle.ts';
-import { dryRunPath } from '../../../events/dry-run.ts';
+import { BundleSeal } from '../../audit/bundle.ts';
+import { dryRunPath } from '../../vocabulary/dry-run.ts';
 import { AccessRule, AccessRules, AccessRulesUsage } from './access.ts';
 import { ChangesAnswer } from './changes.ts';
 import {

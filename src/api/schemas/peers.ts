@@ -12,8 +12,8 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { FallbackField } from '../../../events/catalogue/local.ts';
 import { CoversField } from '../../../events/catalogue/site.ts';
-import { InventoryItem } from '../../../events/inventory.ts';
-import { PEER_SETTINGS, type PeerSettings } from '../../../events/peer-settings.ts';
+import { InventoryItem } from '../../vocabulary/inventory.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../vocabulary/peer-settings.ts';
 import { Nullable, Reach, RoleField, SecretText, settingFields, strict, Time, Version } from './fields.ts';
 import { Path, UplinkHealth } from './paths.ts';
 import { LineNow } from './traffic.ts';

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { Counted } from '../../../events/catalogue/condition.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { CAUSES, type Cause } from '../../../events/time/period.ts';
+import { CAUSES, type Cause } from '../../vocabulary/time/period.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 export const Period = Type.Object(

@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { PeerIdField, RouteKeyField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
-import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../../events/route-settings.ts';
+import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../vocabulary/route-settings.ts';
 import { CidrText, Nullable, Priority, RouteNumber, settingFields, strict, Time, Version } from './fields.ts';
 import { SiteName } from './sites.ts';
 

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { Counted } from '../../../events/catalogue/condition.ts';
 import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
-import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../../events/service-settings.ts';
+import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../vocabulary/service-settings.ts';
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
 import { Route } from './routes.ts';
 import { Pace } from './traffic.ts';

@@ -6,7 +6,7 @@ import {
   type AddedSiteSettings,
   LIST_EDITS,
   type ListEdits,
-} from '../../../events/site-settings.ts';
+} from '../../vocabulary/site-settings.ts';
 import { CidrText, Nullable, settingFields, strict } from './fields.ts';
 
 export const SiteName = Type.With(NameField, {

@@ -1,13 +1,13 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { type Static, type TProperties, Type } from 'typebox';
-import type { Position, ServiceId } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
-import { inSlices } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
-import type { Span } from '../../../events/time/moment.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { pastAt } from '../../../projections/history/past.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import type { Position, ServiceId } from '../../vocabulary/brand.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import type { Span } from '../../vocabulary/time/moment.ts';
 import type { ApiContext, App } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, rangeIn } from '../http/moment.ts';

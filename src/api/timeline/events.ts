@@ -1,20 +1,20 @@
 /** The events of the timeline: counted, listed and exported. */
 
 import type { Static } from 'typebox';
-import { spreadsheetRow } from '../../../events/audit/report-rows.ts';
-import type { Position } from '../../../events/brand.ts';
 import { CATALOGUE } from '../../../events/catalogue.ts';
 import type { Entry, StoredEvent } from '../../../events/envelope.ts';
 import { reasonOf } from '../../../events/explanation.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
-import { inSlices, nextSlice, type Work } from '../../../events/slices.ts';
 import { REFUSED, reasonSuffix } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
-import { type Span, utcText } from '../../../events/time/moment.ts';
 import { tellChange } from '../../../projections/history/activity.ts';
+import { spreadsheetRow } from '../../audit/report-rows.ts';
+import { inSlices, nextSlice, type Work } from '../../scheduling/slices.ts';
+import type { Position } from '../../vocabulary/brand.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import { type Span, utcText } from '../../vocabulary/time/moment.ts';
 import { SPAN } from '../handlers/event-pages.ts';
 import type { TimelineEvent, TimelineSummary } from '../schemas/timeline.ts';
 import { kindOf, type Reader } from './reader.ts';

@@ -1,12 +1,12 @@
 /** Whether this host reaches its peers and the exits of its services: now, or as its log recorded it. */
 
 import type { Static } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
-import type { Work } from '../../../events/slices.ts';
-import type { Verdict } from '../../../events/verdict.ts';
 import { verdictsAt } from '../../../projections/history/periods.ts';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { Position } from '../../vocabulary/brand.ts';
+import type { Verdict } from '../../vocabulary/verdict.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineObservations } from '../schemas/timeline.ts';
 import { servicesNow } from '../verdicts.ts';

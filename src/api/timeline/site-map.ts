@@ -1,10 +1,10 @@
 /** The connected sites at a position of the log, for the console's map. */
 import type { Static } from 'typebox';
-import type { SiteId } from '../../../events/brand.ts';
-import { networkIndex } from '../../../events/net/network-index.ts';
 import { endsIn } from '../../../projections/access/ends.ts';
 import { listedRules } from '../../../projections/access/listing.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { SiteId } from '../../vocabulary/brand.ts';
+import { networkIndex } from '../../vocabulary/net/network-index.ts';
 import { configuredSites, shownLayout } from '../configured-sites.ts';
 import type { TimelineState } from '../schemas/timeline.ts';
 

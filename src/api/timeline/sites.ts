@@ -1,13 +1,7 @@
 /** The members and their uplinks as this host sees them: now, or as its log recorded them. */
 import type { Static } from 'typebox';
-import type { PeerId, Position } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import { uplinksOf } from '../../../events/net/uplinks.ts';
-import { isAgentEnd } from '../../../events/problems.ts';
-import type { Work } from '../../../events/slices.ts';
 import { type DampedFilter, surroundings } from '../../../events/time/flapping.ts';
 import { gapAt } from '../../../events/time/gaps.ts';
-import { CAUSES } from '../../../events/time/period.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { type Episode, eachEpisode } from '../../../projections/history/episodes.ts';
 import { isLimited } from '../../../projections/roles.ts';
@@ -15,6 +9,12 @@ import type { PeerView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
 import { UPLINK_STATES, uplinkSubject } from '../../health/conditions/uplinks.ts';
 import type { UplinkHealth } from '../../paths/contract.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId, Position } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { uplinksOf } from '../../vocabulary/net/uplinks.ts';
+import { isAgentEnd } from '../../vocabulary/problems.ts';
+import { CAUSES } from '../../vocabulary/time/period.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineObservations } from '../schemas/timeline.ts';
 

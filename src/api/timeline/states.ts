@@ -1,17 +1,9 @@
 /** The network at a position of the log, and the difference between two positions. */
 
 import type { Static } from 'typebox';
-import type { Position, RouteKey } from '../../../events/brand.ts';
 import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { reasonOf } from '../../../events/explanation.ts';
-import { CHOICE_FIELDS, choiceOf } from '../../../events/net/route-choice.ts';
-import { ADDED_PEER_SETTINGS } from '../../../events/peer-settings.ts';
-import { ADDED_ROUTE_SETTINGS } from '../../../events/route-settings.ts';
-import { SERVICE_FIELDS, SETTINGS } from '../../../events/service-settings.ts';
-import { isDefault } from '../../../events/setting.ts';
-import { inSlices } from '../../../events/slices.ts';
-import type { LateChanges } from '../../../events/text/late-text.ts';
 import { labelOf, valueText } from '../../../events/text/narration.ts';
 import { tellLate } from '../../../events/time/late-changes.ts';
 import { lateIn } from '../../../events/time/two-times.ts';
@@ -21,6 +13,14 @@ import { namesIn } from '../../../projections/names.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import type { Position, RouteKey } from '../../vocabulary/brand.ts';
+import { CHOICE_FIELDS, choiceOf } from '../../vocabulary/net/route-choice.ts';
+import { ADDED_PEER_SETTINGS } from '../../vocabulary/peer-settings.ts';
+import { ADDED_ROUTE_SETTINGS } from '../../vocabulary/route-settings.ts';
+import { SERVICE_FIELDS, SETTINGS } from '../../vocabulary/service-settings.ts';
+import { isDefault } from '../../vocabulary/setting.ts';
+import type { LateChanges } from '../../vocabulary/text/late-text.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineDifference, TimelineState } from '../schemas/timeline.ts';
 import type { Reader } from './reader.ts';

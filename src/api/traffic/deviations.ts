@@ -1,9 +1,10 @@
 /** The deviations that last now, in the forms that the answers need. */
-import type { ServiceId } from '../../../events/brand.ts';
-import { type Deviation, OUTCOMES } from '../../../events/deviation.ts';
-import type { Measure } from '../../../events/text/deviation-text.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
+
 import type { DeviationFacts } from '../../health/facts.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { type Deviation, OUTCOMES } from '../../vocabulary/deviation.ts';
+import type { Measure } from '../../vocabulary/text/deviation-text.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { ApiContext } from '../context.ts';
 
 type Source = Pick<ApiContext, 'outcomes' | 'views'>;

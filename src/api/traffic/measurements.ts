@@ -1,14 +1,14 @@
 /** This host's measurements of traffic. Clients' addresses are personal data, and need the scope that reads the history. */
 import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import type { Position } from '../../../events/brand.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { inSlices } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
-import { zoneNamed } from '../../../events/time/zone.ts';
 import { covers } from '../../commands/scopes.ts';
 import type { Period } from '../../measurements/contract.ts';
+import { inSlices } from '../../scheduling/slices.ts';
+import type { Position } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import { zoneNamed } from '../../vocabulary/time/zone.ts';
 import { lackingScope } from '../auth/gatekeeper.ts';
 import type { ApiContext, App } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';

@@ -1,6 +1,6 @@
 import { rounded } from '../../../events/line-test.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import type { Paths } from '../../paths/contract.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { lineOf } from './traffic.ts';
 
 /** The fields of a peer that only uplinks bring. */

@@ -1,7 +1,8 @@
 /** The measured use of the routes that enter at this host. */
-import type { RouteUsage } from '../../../events/effect.ts';
+
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { isPause, type Work } from '../../../events/slices.ts';
+import { isPause, type Work } from '../../scheduling/slices.ts';
+import type { RouteUsage } from '../../vocabulary/effect.ts';
 import type { ApiContext } from '../context.ts';
 
 /** A route's measurements say nothing about the time before it took this traffic here. */

@@ -1,10 +1,10 @@
 import type { Static } from 'typebox';
-import type { ServiceId } from '../../../events/brand.ts';
 import { rounded } from '../../../events/line-test.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { requireService } from '../../commands/services.ts';
 import type { Line, LineDirection } from '../../engines/line/contract.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { ApiContext, App } from '../context.ts';
 import type { TrafficSide, TunnelSide } from '../ports.ts';
 import { ServiceParams } from '../schemas/services.ts';

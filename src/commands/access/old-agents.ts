@@ -1,11 +1,12 @@
 /** An older agent ignores access rules, so it may not become an entry or an exit while there are some. */
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import type { ServiceSettings } from '../../../events/service-settings.ts';
-import { ruleNumbersText } from '../../../events/text/access-text.ts';
+
 import { enforcersIn } from '../../../projections/access/enforcers.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import type { ServiceSettings } from '../../vocabulary/service-settings.ts';
+import { ruleNumbersText } from '../../vocabulary/text/access-text.ts';
 import { requireFeature } from '../features.ts';
 
 export function requireEnforcing(views: Views, peers: readonly PeerView[]): void {

@@ -1,7 +1,8 @@
 /** After a rewind, adds the `deny` rules of the dropped history again, and deletes the `allow` rules that it deleted. Pure. */
-import type { AccessTerms } from '../../../events/access.ts';
+
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { AccessTerms } from '../../vocabulary/access.ts';
 import { ruleAdded, ruleDeleted, rulesLike } from './rules.ts';
 
 /** `restrictions` may have the same history several times, from several members. */

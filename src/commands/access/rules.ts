@@ -1,10 +1,11 @@
 /** Adds and deletes access rules. */
-import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../../events/access.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { ruleText } from '../../../events/text/access-text.ts';
 import { outdatedEnforcers } from '../../../projections/access/enforcers.ts';
 import type { AccessRuleView, Views } from '../../../projections/views.ts';
+import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../vocabulary/access.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { ruleText } from '../../vocabulary/text/access-text.ts';
 import type { Decision, DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
 import { requireChangeable, requireFull } from '../gate.ts';

@@ -1,9 +1,10 @@
 /** A deleted site has no networks, so a `deny` that names it would stop denying them. */
-import { type AccessEnd, MAX_ACCESS_ENDS, termsKey } from '../../../events/access.ts';
-import type { SiteId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { endsIn, livingEnds } from '../../../projections/access/ends.ts';
 import type { Views } from '../../../projections/views.ts';
+import { type AccessEnd, MAX_ACCESS_ENDS, termsKey } from '../../vocabulary/access.ts';
+import type { SiteId } from '../../vocabulary/brand.ts';
 import type { DecisionContext } from '../decision.ts';
 import { newRuleKey, ruleAdded, ruleDeleted } from './rules.ts';
 

@@ -1,18 +1,18 @@
 /** Checks the terms of a new access rule, and gives them their canonical form. */
 
+import { checkReason } from '../../../events/explanation.ts';
+import type { Views } from '../../../projections/views.ts';
 import {
   type AccessAction,
   type AccessEnd,
   type AccessTerms,
   isAccessGroup,
   MAX_ACCESS_ENDS,
-} from '../../../events/access.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { checkReason } from '../../../events/explanation.ts';
-import type { AnyChoice } from '../../../events/net/route-choice.ts';
-import { endText } from '../../../events/text/access-text.ts';
-import { nearest } from '../../../events/text/suggest.ts';
-import type { Views } from '../../../projections/views.ts';
+} from '../../vocabulary/access.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import type { AnyChoice } from '../../vocabulary/net/route-choice.ts';
+import { endText } from '../../vocabulary/text/access-text.ts';
+import { nearest } from '../../vocabulary/text/suggest.ts';
 import { networkCidr } from '../cidr.ts';
 import { requireChoice } from '../narrowed-routes.ts';
 import { findSite, invalid } from '../sites/lookup.ts';

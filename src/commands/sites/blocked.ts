@@ -1,9 +1,10 @@
 /** The events that block and release the networks that have left their sites. */
-import type { Cidr } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { blockedAfter } from '../../../projections/sites/blocked.ts';
 import { linkServices } from '../../../projections/sites/links.ts';
 import type { BlockedNetwork, Views } from '../../../projections/views.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
 import { networkCidr } from '../cidr.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';

@@ -1,10 +1,11 @@
 /** Which peers may be the gateways of a site, and the events that make them so. */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { MAX_GATEWAYS } from '../../../events/sites.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
 import { isHub } from '../../../projections/sites/layout.ts';
 import type { PeerView, SiteView, Views } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { MAX_GATEWAYS } from '../../vocabulary/sites.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
 import { absenceOf, isMember, requirePeer } from '../peers.ts';

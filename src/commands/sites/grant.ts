@@ -1,11 +1,12 @@
 /** An invitation lets its host name the networks of its site, once. */
-import type { PeerId, SiteId } from '../../../events/brand.ts';
-import { prefixLength } from '../../../events/net/cidr.ts';
-import { MAX_GATEWAYS, type UsedNetwork } from '../../../events/sites.ts';
+
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { hubsOf } from '../../../projections/sites/layout.ts';
 import { ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
 import type { InvitationView, Views } from '../../../projections/views.ts';
+import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
+import { prefixLength } from '../../vocabulary/net/cidr.ts';
+import { MAX_GATEWAYS, type UsedNetwork } from '../../vocabulary/sites.ts';
 import type { DecisionContext } from '../decision.ts';
 import type { RoleCommand } from '../roles.ts';
 import { invalid, requireSite } from './lookup.ts';

@@ -1,13 +1,14 @@
 /** A host that has just joined the cluster becomes a gateway. A full member decides this for a limited one. */
-import type { PeerId, SiteId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import type { Work } from '../../../events/slices.ts';
+
 import { isId } from '../../../events/text/describe.ts';
-import { freeName, shapeOf } from '../../../events/text/free-name.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
 import { isPrivate } from '../../../projections/desired/site-networks.ts';
 import { grantWords, oversize, rivalAmong, rivalText } from '../../../projections/sites/claim.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { ALL_SITES } from '../../vocabulary/sites.ts';
+import { freeName, shapeOf } from '../../vocabulary/text/free-name.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
 import { limitedRefusal } from '../gate.ts';

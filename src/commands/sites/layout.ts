@@ -1,12 +1,12 @@
-import type { SiteId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ALL_SITES, type BranchReach, namesSites } from '../../../events/sites.ts';
-import type { Work } from '../../../events/slices.ts';
-import { freeName } from '../../../events/text/free-name.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
 import { isAdoptable, isCopyOf, missingLinks } from '../../../projections/sites/links.ts';
 import { networksReached } from '../../../projections/sites/matches.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { SiteId } from '../../vocabulary/brand.ts';
+import { ALL_SITES, type BranchReach, namesSites } from '../../vocabulary/sites.ts';
+import { freeName } from '../../vocabulary/text/free-name.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
 import { isMember, requirePeer } from '../peers.ts';

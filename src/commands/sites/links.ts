@@ -1,11 +1,6 @@
 /** Brings the services between the sites in line with the gateways and the layout. */
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { choiceOf, isNarrowed } from '../../../events/net/route-choice.ts';
-import { addedValues } from '../../../events/service-settings.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import type { Work } from '../../../events/slices.ts';
-import { freeName } from '../../../events/text/free-name.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { hubsOf, linkedWith } from '../../../projections/sites/layout.ts';
 import {
@@ -23,6 +18,12 @@ import {
   wantedLinks,
 } from '../../../projections/sites/links.ts';
 import type { RouteView, ServiceView, SitesView } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../vocabulary/brand.ts';
+import { choiceOf, isNarrowed } from '../../vocabulary/net/route-choice.ts';
+import { addedValues } from '../../vocabulary/service-settings.ts';
+import { ALL_SITES } from '../../vocabulary/sites.ts';
+import { freeName } from '../../vocabulary/text/free-name.ts';
 import type { DecisionContext } from '../decision.ts';
 import { isMember } from '../peers.ts';
 import { decideAddRoutes, decideUpdateRoute } from '../routes.ts';

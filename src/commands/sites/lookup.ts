@@ -1,5 +1,5 @@
-import { ArcticError } from '../../../events/errors.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 
 export const invalid = (pointer: string, message: string) =>
   new ArcticError('INVALID_REQUEST', message, [{ pointer, message }]);

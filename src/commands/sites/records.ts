@@ -2,12 +2,13 @@
  * The facts about sites that follow from a change, whichever command has made it. The executor appends them, so that `compose`, a
  * change of a route and the removal of a peer need no rule of their own.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { SITE_TYPES } from '../../../events/sites.ts';
-import { forEachOf, type Work } from '../../../events/slices.ts';
 import { linkBetween, linkOf, linkPriority } from '../../../projections/sites/links.ts';
 import type { Views } from '../../../projections/views.ts';
+import { forEachOf, type Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { SITE_TYPES } from '../../vocabulary/sites.ts';
 import { transactionOn } from '../staged-views.ts';
 import { blockEvents } from './blocked.ts';
 import { markEvent } from './links.ts';

@@ -1,9 +1,10 @@
 /** Gives a site's new name to the gateways and services that were named after it. Names that an operator chose stay. */
-import type { SiteId } from '../../../events/brand.ts';
-import type { Work } from '../../../events/slices.ts';
-import { freeName } from '../../../events/text/free-name.ts';
+
 import { linkName, linkServices } from '../../../projections/sites/links.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { SiteId } from '../../vocabulary/brand.ts';
+import { freeName } from '../../vocabulary/text/free-name.ts';
 import type { DecisionContext } from '../decision.ts';
 import { decideUpdatePeer, requirePeer } from '../peers.ts';
 import { decideUpdateService } from '../services.ts';

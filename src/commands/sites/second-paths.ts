@@ -1,10 +1,11 @@
 /** Decides on the standby hub and the direct links. The caller ends the transaction with `relink`. */
-import type { SiteId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { Work } from '../../../events/slices.ts';
 import { linkedWith, pairKey } from '../../../projections/sites/layout.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
 import type { SiteLayout, SiteView, Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { SiteId } from '../../vocabulary/brand.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireFeature } from '../features.ts';
 import { requireChangeable } from '../gate.ts';

@@ -1,16 +1,17 @@
 /** Checks the settings of a site, for the agent's decisions and for `compose validate`. */
-import { ArcticError } from '../../../events/errors.ts';
-import { overlaps } from '../../../events/net/route-choice.ts';
-import { canonicalIp } from '../../../events/net/uplinks.ts';
+
+import { isId } from '../../../events/text/describe.ts';
+import type { SiteView, Views } from '../../../projections/views.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { overlaps } from '../../vocabulary/net/route-choice.ts';
+import { canonicalIp } from '../../vocabulary/net/uplinks.ts';
 import {
   ADDED_SITE_SETTINGS,
   type AddedSiteSettings,
   type ListEdits,
   type ListField,
-} from '../../../events/site-settings.ts';
-import { ALL_SITES } from '../../../events/sites.ts';
-import { isId } from '../../../events/text/describe.ts';
-import type { SiteView, Views } from '../../../projections/views.ts';
+} from '../../vocabulary/site-settings.ts';
+import { ALL_SITES } from '../../vocabulary/sites.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import { findSite, invalid } from './lookup.ts';
 

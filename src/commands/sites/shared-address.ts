@@ -1,6 +1,7 @@
 /** Records which of a site's two gateways holds the shared address. Entries then prefer that gateway as their exit. */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { Views } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Decision } from '../decision.ts';
 import { requirePeer } from '../peers.ts';
 import { invalid } from './lookup.ts';

@@ -1,15 +1,15 @@
 /** Creates, changes and deletes sites. The caller ends the transaction with `relink`. */
 
-import type { PeerId, SiteId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { isDefault } from '../../../events/setting.ts';
-import { ADDED_SITE_SETTINGS, type ListEdits } from '../../../events/site-settings.ts';
-import { namesSites } from '../../../events/sites.ts';
-import type { Work } from '../../../events/slices.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isDefault } from '../../vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS, type ListEdits } from '../../vocabulary/site-settings.ts';
+import { namesSites } from '../../vocabulary/sites.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { rulesWithoutSite } from '../access/site-deletion.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';

@@ -1,5 +1,5 @@
 import { shellWord } from '../../../cli/output/shell-word.ts';
-import { lateLines } from '../../../events/text/late-text.ts';
+import { lateLines } from '../../vocabulary/text/late-text.ts';
 import type { Change, Network } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { EffectCard } from '../effect-card.tsx';

@@ -1,5 +1,5 @@
 import type { Answer } from '../../../cli/answers.ts';
-import { HEADLINES, measureText } from '../../../events/text/deviation-text.ts';
+import { HEADLINES, measureText } from '../../vocabulary/text/deviation-text.ts';
 import type { LogEvent, Network } from '../answers.ts';
 import { Forbidden } from '../api.ts';
 import { Differences, EventList, EventTable } from '../event-list.tsx';

@@ -1,9 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Answer, ItemOf } from '../../../cli/answers.ts';
-import { roleText } from '../../../events/text/role-text.ts';
 import { connectedText, withJoinedOutages } from '../../../projections/verdict/site-text.ts';
 import type { ClusterIncident, Story } from '../../../projections/verdict/story.ts';
+import { roleText } from '../../vocabulary/text/role-text.ts';
 import type { Network } from '../answers.ts';
 import { counted, rounded } from '../format.ts';
 import { IncidentList, problemsOf } from '../incident-list.tsx';

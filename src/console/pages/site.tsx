@@ -1,11 +1,11 @@
 /** One site: its networks, gateways, links, access rules, availability and traffic. */
 import { useMemo } from 'preact/hooks';
-import { lengthText } from '../../../events/audit/html.ts';
-import { percentText } from '../../../events/audit/report-opening.ts';
-import { namedRuleText } from '../../../events/text/access-text.ts';
 import { roundTripText } from '../../../events/text/uplink-text.ts';
 import type { Collected } from '../../../projections/verdict/collect.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
+import { lengthText } from '../../audit/html.ts';
+import { percentText } from '../../audit/report-opening.ts';
+import { namedRuleText } from '../../vocabulary/text/access-text.ts';
 import type { Network, Observations, SiteMap } from '../answers.ts';
 import { counted, figuresText, rateText } from '../format.ts';
 import { IncidentList } from '../incident-list.tsx';

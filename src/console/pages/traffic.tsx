@@ -1,5 +1,5 @@
 import { useRef } from 'preact/hooks';
-import { isoTime } from '../../../events/time/hlc.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { Network, Samples } from '../answers.ts';
 import { EventTable } from '../event-list.tsx';
 import { NOTABLE, placeName, rateText, rounded, siteName } from '../format.ts';

@@ -1,6 +1,6 @@
-import { inSlices, type Work } from '../../../events/slices.ts';
 import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import { inSlices, type Work } from '../../scheduling/slices.ts';
 import type { UsageRow } from '../contract.ts';
 import type {
   DeviceFaults,

@@ -1,7 +1,7 @@
 /** Encodes what the native threads work by; the layouts are native/tunnel/table.h and native/tunnel/policy.h. */
 
-import type { Work } from '../../../events/slices.ts';
 import { addressBytes } from '../../native/sockaddr.ts';
+import type { Work } from '../../scheduling/slices.ts';
 import { CLASS_NUMBER, type Treatment } from '../contract.ts';
 import type { TunnelPolicy } from './contract.ts';
 import type { HeldDevice } from './device.ts';

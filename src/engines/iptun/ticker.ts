@@ -1,5 +1,5 @@
 /** Paces the engine's looks at keys and counters: ten a second while anything happens, and few at rest. Times are ms. */
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 const STEP_MS = 100;
 const LONGEST_REST_MS = 10_000;

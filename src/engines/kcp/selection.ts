@@ -1,5 +1,5 @@
 /** Keeps, for each peer that services with `transport_type: auto` lead to, the transport chosen for now. */
-import { recurring } from '../../../events/recurring.ts';
+import { recurring } from '../../scheduling/recurring.ts';
 import type { TproxyConfig, TproxyStats } from '../tproxy/contract.ts';
 import { type Choice, chooseTransport, type Evidence, throttleInWords } from './choose.ts';
 import { prefersTcp, type Traffic } from './compare.ts';

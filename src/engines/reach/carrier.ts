@@ -1,9 +1,9 @@
 /** Whether a peer takes carriers: the handshake of one link, without a flow. */
 
 import { isIPv6, Socket } from 'node:net';
-import type { Random } from '../../../events/clock.ts';
 import type { NativeAddon } from '../../native/addon.ts';
 import { openDialer } from '../../native/transparent.ts';
+import type { Random } from '../../vocabulary/clock.ts';
 import type { CarrierSession } from '../tproxy/contract.ts';
 import { ANSWER_LENGTH, confirmAnswer, encodeHello, NONCE_LENGTH } from './carrier-handshake.ts';
 

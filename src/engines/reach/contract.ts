@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../events/brand.ts';
-import type { DataEndpoint, DataPort, DataPorts } from '../../../events/net/data-ports.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { DataEndpoint, DataPort, DataPorts } from '../../vocabulary/net/data-ports.ts';
 
 /** One try of the ways between this host and a peer. It ends with `end`. */
 export interface DataPlaneTry {

@@ -1,9 +1,10 @@
 /** Tries the ways of the data planes to a peer for gossip: the carrier's over TCP and KCP, and the tunnel's. */
-import type { PeerId } from '../../../events/brand.ts';
-import type { Clock, Random } from '../../../events/clock.ts';
-import type { DataPort } from '../../../events/net/data-ports.ts';
+
 import type { Resolver } from '../../kernel/contract.ts';
 import { SystemCallError } from '../../native/addon.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { Clock, Random } from '../../vocabulary/clock.ts';
+import type { DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { CarrierSession } from '../tproxy/contract.ts';
 import { type ReachDependencies, type Target, tryCarrier } from './carrier.ts';
 import { NONCE_LENGTH } from './carrier-handshake.ts';

@@ -6,9 +6,9 @@
 
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../../events/clock.ts';
 import { errnoName, type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import type { RelayAddon } from '../../native/relay/addon.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { isFailing, type LineLogger, type UsageRow } from '../contract.ts';
 import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection, trafficTo } from '../kcp/selection.ts';

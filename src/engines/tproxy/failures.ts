@@ -2,8 +2,9 @@
  * Decides which failed connections are a fault of the service. A closed port, a scan and one dead host among working ones are
  * the network's own answers. The relay reports only dials to destinations that have worked, and says when one answers again.
  */
-import type { Clock } from '../../../events/clock.ts';
+
 import { errnoName } from '../../native/addon.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { Failures, LostDials, TproxyStats } from './contract.ts';
 import type { RelayEvent } from './native-events.ts';
 

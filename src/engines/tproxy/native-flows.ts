@@ -1,5 +1,5 @@
 /** Views of flows from the native relay: a command asks for one, and an event brings it. */
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { FlowView } from './contract.ts';
 
 /** Milliseconds after which a view that was asked for is given up. */

@@ -1,6 +1,6 @@
 /** Tells which exits cannot take new connections. The relay finds that a path is down; a path that flaps is trusted later each time. */
 
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { TproxyEngine, TproxyService } from './contract.ts';
 
 export interface OutagesDependencies {

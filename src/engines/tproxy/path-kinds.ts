@@ -1,6 +1,7 @@
 /** Keeps, for each peer that links lead to or come from, the kind of path judged last. */
-import type { Clock } from '../../../events/clock.ts';
-import { recurring } from '../../../events/recurring.ts';
+
+import { recurring } from '../../scheduling/recurring.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { judgePath, LEAST_SENT, type PathSeen, type PathVerdict } from './path-kind.ts';
 
 export interface PathKindsDependencies {

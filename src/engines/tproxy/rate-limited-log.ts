@@ -1,4 +1,4 @@
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { LineLogger } from '../contract.ts';
 
 const INTERVAL_MS = 10_000;

@@ -1,6 +1,6 @@
 /** Remembers the relay's latest notice of each kind about a service, and adds the notices to that service's counters. */
 import { BlockList } from 'node:net';
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { TproxyService, TproxyStats } from './contract.ts';
 import type { createFailures } from './failures.ts';
 import type { RelayEvent } from './native-events.ts';

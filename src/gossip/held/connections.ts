@@ -4,12 +4,12 @@
  * HTTP and TLS then run over it from end to end, as over a direct dial.
  */
 import type { Socket } from 'node:net';
-import type { PeerId } from '../../../events/brand.ts';
-import type { Clock } from '../../../events/clock.ts';
-import { authorityOf, schemeOf } from '../../../events/net/endpoint.ts';
 import type { Views } from '../../../projections/views.ts';
 import { tcpSocketOf } from '../../identity/tcp-socket.ts';
 import type { Delivery } from '../../kernel/contract.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import { authorityOf, schemeOf } from '../../vocabulary/net/endpoint.ts';
 import { createChannel, type Opened } from '../machine/channel.ts';
 import type { Transport } from '../machine/core.ts';
 import type { Machine } from '../machine/machine.ts';

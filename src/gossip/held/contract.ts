@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { buildConnector } from 'undici';
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 
 /** `used`: the peer took the spare. `lost`: it broke while it waited. `failed`: the peer never accepted it. */
 export type SpareEnd = 'used' | 'lost' | 'failed';

@@ -2,8 +2,8 @@
  * URLs for the ways to a peer that no address names, so that HTTP clients pool their connections like any others. The names never
  * resolve (RFC 6761). The connector adds TLS if the peer has a certificate.
  */
-import type { PeerId } from '../../../events/brand.ts';
-import { parsePeerId } from '../../../events/ids.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { parsePeerId } from '../../vocabulary/ids.ts';
 
 const SUFFIX = '.held.arctic.invalid';
 

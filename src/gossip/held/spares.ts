@@ -1,6 +1,6 @@
 /** The spare connections that one peer keeps at this host, and the callers that wait for one. */
 import type { Socket } from 'node:net';
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { HANDSHAKE_TIMEOUT, SPARES, TAKE_LIMIT } from '../parameters.ts';
 import { awaitWake, noWay, WAKE } from './sockets.ts';
 

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
 import { MAX_ABANDONED } from '../../../events/catalogue/rewind.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { MachineDeps } from './core.ts';
 import type { OpenRewinds } from './open-rewinds.ts';
 import type { Tip } from './tips.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Reply, Request } from '../messages.ts';
 import type { Session } from '../sessions.ts';

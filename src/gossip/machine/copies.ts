@@ -3,8 +3,9 @@
  * histories blocks their origin for good. So between a limited host and any other, the origin looks first: its events and
  * checkpoints are withheld until the peer's copy is known to be a beginning of its own.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Vector } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
 import { isExact } from './forks.ts';

@@ -1,10 +1,11 @@
 /**
- * Keeps this full member's copies of the other members' records up to date (events/audit/copies.ts). Every heartbeat has the
+ * Keeps this full member's copies of the other members' records up to date (src/audit/copies.ts). Every heartbeat has the
  * position of its sender's log, so a request leaves only after the member has stored an event.
  */
-import type { Copies } from '../../../events/audit/copies.ts';
-import type { PeerId } from '../../../events/brand.ts';
+
 import { isLimited } from '../../../projections/roles.ts';
+import type { Copies } from '../../audit/copies.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Reply, Request, State } from '../messages.ts';
 import { COPY_HOLDERS, COPY_REQUESTS, HASHING_PAUSE, retryLocalWitness } from '../parameters.ts';
 import type { CallResult } from './channel.ts';

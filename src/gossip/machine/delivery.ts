@@ -1,6 +1,6 @@
 /** Notices a peer that answers, directly or through a member, but receives none of this host's changes. */
-import type { PeerId } from '../../../events/brand.ts';
-import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { Link } from './links.ts';
 
 export function createDelivery() {

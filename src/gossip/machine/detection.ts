@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
-import type { PeerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { PeerReason } from '../../vocabulary/reasons/peer.ts';
 import type { TransportFault } from '../failures.ts';
 import type { Request } from '../messages.ts';
 import {

@@ -6,8 +6,8 @@ import { isExplanation, reasonIn } from '../../../events/explanation.ts';
 import { checkForm } from '../../../events/gate/gate.ts';
 import { actorName, type NameOf } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
-import { isoTime, timeOf } from '../../../events/time/hlc.ts';
 import { namesIn } from '../../../projections/names.ts';
+import { isoTime, timeOf } from '../../vocabulary/time/hlc.ts';
 import type { MachineDeps } from './core.ts';
 
 export type DroppedChange = EventData['history.change_dropped'];

@@ -1,8 +1,8 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import type { Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch, Parcel, Reply, Request, State, Vector } from '../messages.ts';
 import {
   CLAIM_FOR,

@@ -1,9 +1,9 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
 import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { AbandonedHistories } from './abandoned.ts';
 import type { MachineDeps } from './core.ts';
 

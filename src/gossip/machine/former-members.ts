@@ -4,15 +4,16 @@
  * A full member pins every removal and leave, also those of older agents. If it had stored later events of the peer before the
  * time of the pin, the peer signed them as a member, and it extends the pin. Events that arrived after that time never count.
  */
-import type { EventId, PeerId } from '../../../events/brand.ts';
+
 import { MAX_DEPARTURES } from '../../../events/catalogue/peer.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { supports } from '../../../events/features.ts';
 import { SECRET_TYPES } from '../../../events/gate/gate.ts';
 import { GENESIS_HASH } from '../../../events/proof/chain.ts';
 import type { End } from '../../../events/roles/ends.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { EventId, PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
 import { PUSH_ALL_LIMIT } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { History } from './history.ts';

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Tips } from './tips.ts';
 
 /** An event that only one of two peers holds. Following one event tells a standstill from the brief lag of a busy cluster. */

@@ -1,6 +1,3 @@
-import type { CustomerId, LicenseId, PeerId } from '../../../events/brand.ts';
-import { isOlder } from '../../../events/features.ts';
-import { authorityOf } from '../../../events/net/endpoint.ts';
 import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
 import { MIN_PEER_VERSION } from '../../../events/release.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
@@ -9,6 +6,9 @@ import type { HandshakeAnswer, HandshakeHello, HandshakeParty } from '../../iden
 import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
 import { isIssuedBy } from '../../identity/invitation.ts';
 import type { Direction, PairKeys } from '../../identity/key-schedule.ts';
+import type { CustomerId, LicenseId, PeerId } from '../../vocabulary/brand.ts';
+import { isOlder } from '../../vocabulary/features.ts';
+import { authorityOf } from '../../vocabulary/net/endpoint.ts';
 import {
   FAILURES,
   type HandshakeFailure,

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';

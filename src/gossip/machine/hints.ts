@@ -3,9 +3,9 @@
  * so any member may take one, and a wrong one costs only a dial. They are stored, so they outlive a restart.
  */
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { authorityOf } from '../../../events/net/endpoint.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import { authorityOf } from '../../vocabulary/net/endpoint.ts';
 import type { MachineDeps } from './core.ts';
 import { type Hints, type Link, NO_HINTS } from './links.ts';
 

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { ReceiveOutcome } from '../../../events/log/contract.ts';
 import { GENESIS_HASH } from '../../../events/proof/chain.ts';
 import { isMadeOfKey } from '../../../events/proof/peer-id.ts';
 import { LIMITED_EVENT_BYTES } from '../../../events/roles/standing.ts';
-import type { Work } from '../../../events/slices.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { PULL_BYTES, PULL_EVENTS, PUSH_ALL_LIMIT, RECENT_DIGESTS, RECENT_FOR } from '../parameters.ts';
 import type { AbandonedHistories } from './abandoned.ts';

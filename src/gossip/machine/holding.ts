@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { SpareEnd } from '../held/contract.ts';
 import { HANDSHAKE_TIMEOUT, HOLD_AFTER, HURRY_EVERY, retryUnreachable, SPARES } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';

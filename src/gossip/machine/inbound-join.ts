@@ -1,10 +1,10 @@
 import { isIP } from 'node:net';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { type Ids, newCorrelationId } from '../../../events/ids.ts';
-import type { InventoryItem } from '../../../events/inventory.ts';
-import { formatAddress, splitAddress } from '../../../events/net/address.ts';
-import { schemeOf } from '../../../events/net/endpoint.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { type Ids, newCorrelationId } from '../../vocabulary/ids.ts';
+import type { InventoryItem } from '../../vocabulary/inventory.ts';
+import { formatAddress, splitAddress } from '../../vocabulary/net/address.ts';
+import { schemeOf } from '../../vocabulary/net/endpoint.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure } from '../failures.ts';
 import { guestTerms, inventoryDigest, inventoryOf } from '../inventory.ts';
 import type { Credentials } from '../messages.ts';

@@ -1,9 +1,10 @@
 /** Decides what becomes of a batch, by its sender and its origin, before and after the history has seen it. */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { End } from '../../../events/roles/ends.ts';
-import type { Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
 import { type Forks, isExact } from './forks.ts';

@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { admissionFailure, type HandshakeFailure } from '../failures.ts';
 import { cannotChange, type MachineDeps } from './core.ts';
 import type { Link } from './links.ts';

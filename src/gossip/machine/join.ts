@@ -1,10 +1,10 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError, type ErrorDetail } from '../../../events/errors.ts';
 import { withReason } from '../../../events/explanation.ts';
-import { splitAddress } from '../../../events/net/address.ts';
-import type { DataPort } from '../../../events/net/data-ports.ts';
-import { otherReason } from '../../../events/reasons/peer.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError, type ErrorDetail } from '../../vocabulary/errors.ts';
+import { splitAddress } from '../../vocabulary/net/address.ts';
+import type { DataPort } from '../../vocabulary/net/data-ports.ts';
+import { otherReason } from '../../vocabulary/reasons/peer.ts';
 import { admissionFailure, FAILURES, type HandshakeFailure, toError } from '../failures.ts';
 import { HANDSHAKE_PAUSES, HANDSHAKE_TRIES, LAST_TRY, LAST_WAIT } from '../parameters.ts';
 import {

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { type Tip, type Tips, TipTable } from './tips.ts';
 
 /**

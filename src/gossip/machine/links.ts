@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
-import type { PeerReason } from '../../../events/reasons/peer.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import type { PeerReason } from '../../vocabulary/reasons/peer.ts';
 import type { State } from '../messages.ts';
 import type { MachineDeps } from './core.ts';
 import type { Gap } from './gap.ts';

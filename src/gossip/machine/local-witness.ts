@@ -3,9 +3,10 @@
  * in a run for the checkpoint that it holds. After that a request leaves only for a new event of this host. A witness writes no
  * event, so witnessing comes to rest.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { Held, LocalWitness, Offer } from '../../../events/proof/local-witness.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Reply, Request } from '../messages.ts';
 import {
   HASHING_PAUSE,

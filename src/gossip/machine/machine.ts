@@ -1,13 +1,13 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { type Feature, supports } from '../../../events/features.ts';
-import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { outlineOf } from '../../../events/log/outline.ts';
-import type { DataPort } from '../../../events/net/data-ports.ts';
-import { atOnce, type Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { RoutedNetwork, Sighting } from '../../commands/contract.ts';
+import { atOnce, type Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { type Feature, supports } from '../../vocabulary/features.ts';
+import { createIds, newCorrelationId } from '../../vocabulary/ids.ts';
+import type { DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
 import type { Request } from '../messages.ts';
 import {

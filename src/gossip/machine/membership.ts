@@ -1,8 +1,8 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { supports } from '../../../events/features.ts';
-import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
 import type { Request } from '../messages.ts';

@@ -2,15 +2,16 @@
  * The new events that one stranger has sent. They are verified and wait in memory until they prove its admission, so a host that
  * only possesses lost events, as a former member does, stores nothing here.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { checkForm } from '../../../events/gate/gate.ts';
 import { examineBatch } from '../../../events/log/receive.ts';
 import { isPublicKey, publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { mayBeKeyOf } from '../../../events/proof/peer-id.ts';
-import type { Work } from '../../../events/slices.ts';
-import { ZERO_HLC } from '../../../events/time/hlc.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ZERO_HLC } from '../../vocabulary/time/hlc.ts';
 import type { Batch, Vector } from '../messages.ts';
 import { MAX_MESSAGE } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';

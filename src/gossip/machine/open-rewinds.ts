@@ -2,14 +2,15 @@
  * The rewinds of this host whose events are not in the log yet. A rewound host must not sign before it has caught up, so its record
  * and the repeated restrictions wait here, across restarts. Meanwhile the restricted peers and credentials are locked out.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
-import { supports } from '../../../events/features.ts';
-import { createIds } from '../../../events/ids.ts';
 import type { AppendContext } from '../../../events/log/contract.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { decideRepeats } from '../../commands/repeats.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { createIds } from '../../vocabulary/ids.ts';
 import type { MachineDeps } from './core.ts';
 import type { DroppedChange } from './dropped-changes.ts';
 import type { Tip } from './tips.ts';

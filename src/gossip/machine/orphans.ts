@@ -1,8 +1,8 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { isPastEnd, wasLimited } from '../../../events/roles/standing.ts';
 import { fullMembers } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { MachineDeps } from './core.ts';
 import type { Forks } from './forks.ts';
 import type { Link } from './links.ts';

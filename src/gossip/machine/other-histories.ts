@@ -2,13 +2,14 @@
  * The other histories of this host: events under its own signature that contradict its log. A rewind shows or restores them, and
  * `doctor` names the hosts that hold them. A stranger counts as a holder only if that history admits it.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import { MAX_ABANDONED } from '../../../events/catalogue/rewind.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { verifyRun } from '../../../events/proof/chain.ts';
 import { publicKeyObject } from '../../../events/proof/ed25519.ts';
-import type { Work } from '../../../events/slices.ts';
-import { ZERO_HLC } from '../../../events/time/hlc.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ZERO_HLC } from '../../vocabulary/time/hlc.ts';
 import type { MachineDeps } from './core.ts';
 import { isPartner } from './links.ts';
 

@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { Views } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { SKEW_LIMIT } from '../parameters.ts';
 import type { Link } from './links.ts';
 

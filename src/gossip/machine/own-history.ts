@@ -1,7 +1,7 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import { withReason } from '../../../events/explanation.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { dialIn, SETTLE_LIMIT } from '../parameters.ts';
 import { cannotChange, type JoinContext, type MachineDeps, type Mark } from './core.ts';
 import type { Exchange } from './exchange.ts';

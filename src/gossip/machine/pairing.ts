@@ -2,11 +2,12 @@
  * Decides which members keep a session with each other. Every pair does, except two limited members that share neither a service
  * nor a site. Full members then pass on their events, and report their states (reports.ts). Pure.
  */
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
+
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
 import { isPartner } from './links.ts';
 
 export interface Pairing {

@@ -2,8 +2,9 @@
  * A transaction of more than PULL_EVENTS events travels in parts, so that no message takes long to seal or to open. The
  * receiver joins the parts in memory and gives the log only the whole. Peers of v1.4 send and expect one message.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import { MAX_TRANSACTION } from '../../../events/log/contract.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch, Parcel } from '../messages.ts';
 import { MAX_MESSAGE, PULL_EVENTS } from '../parameters.ts';
 

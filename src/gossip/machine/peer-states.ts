@@ -1,8 +1,9 @@
 /** The state of each peer as this host sees it, and the reason for it. Only transitions become events. */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { PeerObservation } from '../contract.ts';
 import type { HandshakeFailure } from '../failures.ts';
 import { HANDSHAKE_TRIES, redialPause, retryHandshake, SKEW_LIMIT, wayLifetime } from '../parameters.ts';

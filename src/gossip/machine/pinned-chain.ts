@@ -2,9 +2,10 @@
  * A former member can still sign anything, so only the pinned hash proves its events. A limited member or a stranger may need several
  * messages to reach that hash. Its events wait in memory until then.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { End } from '../../../events/roles/ends.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { MAX_MESSAGE } from '../parameters.ts';
 import type { Tip } from './tips.ts';
 

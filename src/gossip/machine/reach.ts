@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import type { DataEndpoint, DataPort } from '../../../events/net/data-ports.ts';
 import { apiPortOf, dataEndpointsOf } from '../../../projections/data-endpoint.ts';
 import { memoEach, memoLast } from '../../../projections/desired/memo.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import type { DataEndpoint, DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
 import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';

@@ -7,11 +7,12 @@
  * A stranger can only give back what is missing, and its own admission is the evidence that something is. Only events that extend
  * the chains of this host and of present full members are stored (offered-history.ts), and a former member's up to its pinned hash.
  */
-import type { PeerId } from '../../../events/brand.ts';
-import type { Work } from '../../../events/slices.ts';
+
 import { isLimited } from '../../../projections/roles.ts';
 import { licenseStateAt } from '../../commands/license-state.ts';
 import { networkOf } from '../../identity/network.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch, Credentials, Hello, Parcel, Reply, Request } from '../messages.ts';
 import { JOIN_LIMIT, MAX_RECALLS, RECALL_PROGRESS, RECALL_REQUESTS, recallHoldDown } from '../parameters.ts';
 import type { Session, Sessions } from '../sessions.ts';

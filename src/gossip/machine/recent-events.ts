@@ -1,5 +1,5 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch } from '../messages.ts';
 import { PUSH_EVENTS } from '../parameters.ts';
 

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
-import type { Work } from '../../../events/slices.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { PeerRequest, PeerResponse } from '../contract.ts';
 import { FAILURES, type HandshakeFailure, statusOf } from '../failures.ts';
 import {

@@ -2,7 +2,7 @@
  * Shortens the heartbeats of a pair at rest. A ping or pong that equals that of the session's last whole exchange travels as `{ again }`,
  * with the counter of that exchange. The channel expands it, so the machine sees every heartbeat whole.
  */
-import { supports } from '../../../events/features.ts';
+import { supports } from '../../vocabulary/features.ts';
 import type { Reply, Request } from '../messages.ts';
 import type { Session } from '../sessions.ts';
 

@@ -2,11 +2,12 @@
  * A full member reports the state of every member in its heartbeats to the limited members that keep few sessions (pairing.ts).
  * A member takes two bits, so the report on 500 sites has 170 characters, however many of them are switched off.
  */
-import type { PeerId } from '../../../events/brand.ts';
-import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
+
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { sha256 } from '../../../projections/digest.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { PeerObservation } from '../contract.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime } from '../parameters.ts';

@@ -1,8 +1,8 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import { REPLACES_LOG } from '../../../events/log/lost-events.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { MachineDeps } from './core.ts';
 import { type Link, partners } from './links.ts';
 

@@ -4,16 +4,16 @@
  */
 
 import { hash as digest } from 'node:crypto';
-import type { PeerId } from '../../../events/brand.ts';
 import type { Actor, AnyEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { checkForm, isChecked } from '../../../events/gate/gate.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
-import type { Work } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { fullMembers, isLimited } from '../../../projections/roles.ts';
 import { routeCutsIn } from '../../commands/repeated-routes.ts';
 import { restrictionsIn } from '../../commands/repeats.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { OwnFork, RewindCommand, RewindPlan, Rewound } from '../contract.ts';
 import type { State } from '../messages.ts';
 import { ABANDONED_KEY, type AbandonedHistories } from './abandoned.ts';

@@ -1,7 +1,8 @@
 /** Only the hub knows its own routes, so another full member asks for them before it gives networks to a new branch. */
-import { isCidr } from '../../../events/net/cidr.ts';
+
 import { isLimited } from '../../../projections/roles.ts';
 import type { RoutedNetwork } from '../../commands/contract.ts';
+import { isCidr } from '../../vocabulary/net/cidr.ts';
 import { MAX_ROUTED, type Reply, type Request } from '../messages.ts';
 import { ROUTES_LIMIT } from '../parameters.ts';
 import type { CallResult } from './channel.ts';

@@ -4,11 +4,11 @@
  */
 
 import { isIP } from 'node:net';
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import { formatAddress, parseAddress, splitAddress } from '../../../events/net/address.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Sighting } from '../../commands/contract.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { formatAddress, parseAddress, splitAddress } from '../../vocabulary/net/address.ts';
 import type { Request } from '../messages.ts';
 import { HANDSHAKE_TIMEOUT, retryUnreachable } from '../parameters.ts';
 import type { Sessions } from '../sessions.ts';

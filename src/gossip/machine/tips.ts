@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 
 /** The end of what is held of one origin. */
 export interface Tip {

@@ -1,4 +1,4 @@
-import type { PeerId } from '../../../events/brand.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Batch, Parcel, Request } from '../messages.ts';
 import type { CallResult } from './channel.ts';
 import type { History } from './history.ts';

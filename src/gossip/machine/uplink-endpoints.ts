@@ -1,7 +1,8 @@
 /** Adds the uplinks of a peer to the endpoints at which it is dialed. Pure. */
-import { formatAddress, splitAddress } from '../../../events/net/address.ts';
-import { schemeOf } from '../../../events/net/endpoint.ts';
+
 import type { PeerView } from '../../../projections/views.ts';
+import { formatAddress, splitAddress } from '../../vocabulary/net/address.ts';
+import { schemeOf } from '../../vocabulary/net/endpoint.ts';
 import type { MachineDeps } from './core.ts';
 
 type Hosts = ReturnType<NonNullable<MachineDeps['uplinkHosts']>>;

@@ -2,9 +2,10 @@
  * A limited member that reaches no full member compares its log with a few other limited members. One of them may know the head
  * office's new address, or the member that has replaced it.
  */
-import type { PeerId } from '../../../events/brand.ts';
+
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { retryUnreachable, VISITS } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import { isPresent, type Link, partners, sample } from './links.ts';

@@ -1,7 +1,7 @@
-import type { PeerId } from '../../../events/brand.ts';
-import { supports } from '../../../events/features.ts';
-import { type PeerReason, peerReason } from '../../../events/reasons/peer.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { Way } from '../contract.ts';
 import type { TransportFault } from '../failures.ts';
 import { heldEndpoint, splicedEndpoint } from '../held/endpoint.ts';

@@ -1,6 +1,6 @@
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Reply, Request } from '../messages.ts';
 import { checkpointEvery, HASHING_PAUSE, retryWitness, WITNESSES } from '../parameters.ts';
 import type { CallResult } from './channel.ts';

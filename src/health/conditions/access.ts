@@ -1,5 +1,5 @@
-import { asFullMember } from '../../../events/remedy.ts';
-import { ruleNumbersText } from '../../../events/text/access-text.ts';
+import { asFullMember } from '../../vocabulary/remedy.ts';
+import { ruleNumbersText } from '../../vocabulary/text/access-text.ts';
 import type { Condition } from '../contract.ts';
 
 export const ACCESS_CONDITIONS: readonly Condition[] = [

@@ -1,6 +1,6 @@
-import { asFullMember, asRoot, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
-import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
+import { asFullMember, asRoot, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { Advice, Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { readLog, START, STOP, SYNC_CLOCK } from '../steps.ts';

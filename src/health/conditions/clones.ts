@@ -1,4 +1,4 @@
-import { asRoot, on, step } from '../../../events/remedy.ts';
+import { asRoot, on, step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { of } from './of-facts.ts';
 

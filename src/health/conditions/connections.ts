@@ -1,5 +1,5 @@
-import { MOST_HUBS } from '../../../events/net/hubs.ts';
-import { asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+import { MOST_HUBS } from '../../vocabulary/net/hubs.ts';
+import { asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { changeService, doctorOn, RESTART } from '../steps.ts';
 import { ago, isRecent, of, ofServicesWith } from './of-facts.ts';

@@ -1,5 +1,5 @@
-import { asRoot, on, type Step, step } from '../../../events/remedy.ts';
 import type { LockedSysctl } from '../../kernel/contract.ts';
+import { asRoot, on, type Step, step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { CONTAINER_HOST } from '../steps.ts';
 import { of } from './of-facts.ts';

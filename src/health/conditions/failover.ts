@@ -1,4 +1,4 @@
-import { on, step } from '../../../events/remedy.ts';
+import { on, step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { changeService, doctorOn } from '../steps.ts';
 import { ago, isRecent, ofServicesWith } from './of-facts.ts';

@@ -1,6 +1,6 @@
 /** The conditions about the history of a member that was removed or has left. */
-import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
 import { upgradeOn } from '../steps.ts';
 import { about, of } from './of-facts.ts';

@@ -1,5 +1,5 @@
-import { asOperator, asRoot, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asOperator, asRoot, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { BypassedRule, FirewallObstacle } from '../facts.ts';
 

@@ -1,8 +1,8 @@
 /** The remedies for a failed handshake with a peer. */
-import { supports } from '../../../events/features.ts';
-import type { PeerReasonCode } from '../../../events/reasons/peer.ts';
-import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { supports } from '../../vocabulary/features.ts';
+import type { PeerReasonCode } from '../../vocabulary/reasons/peer.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Advice } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
 import { doctorOn, FREE_A_NODE, lastResort, START, setAddress } from '../steps.ts';

@@ -1,5 +1,5 @@
-import { asRoot, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asRoot, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Advice, Condition } from '../contract.ts';
 import type { KernelFacts } from '../facts.ts';
 import { RESTART, SYNC_CLOCK } from '../steps.ts';

@@ -1,4 +1,4 @@
-import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
+import { asFullMember, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { KeptSourceFault, WayBackFacts } from '../facts.ts';
 import { upgradeOn } from '../steps.ts';

@@ -1,5 +1,5 @@
-import { asFullMember, asRoot } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asFullMember, asRoot } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, LicenseFacts } from '../facts.ts';
 import { FREE_A_NODE, LARGER_LICENSE } from '../steps.ts';

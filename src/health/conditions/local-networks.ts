@@ -1,5 +1,5 @@
-import { asRoot, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asRoot, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
 import type { RoutedNetwork, ServiceFacts } from '../facts.ts';
 import { changeService } from '../steps.ts';

@@ -1,7 +1,8 @@
 /** The condition under which this host loses its measurements of traffic. */
-import { asRoot, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+
 import type { StorageFault } from '../../measurements/contract.ts';
+import { asRoot, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Advice, Condition, Instance } from '../contract.ts';
 import { SYNC_CLOCK } from '../steps.ts';
 import { of } from './of-facts.ts';

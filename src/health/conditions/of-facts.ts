@@ -1,5 +1,5 @@
 /** Makes the detector of a condition from a test of one group of facts, or of one service. */
-import type { About } from '../../../events/about.ts';
+import type { About } from '../../vocabulary/about.ts';
 import type { Instance } from '../contract.ts';
 import type { Facts, ServiceFacts } from '../facts.ts';
 

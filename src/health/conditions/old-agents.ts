@@ -1,6 +1,6 @@
 /** Members whose agents are too old for a feature that the cluster uses. The fix is always an upgrade. */
 
-import { step } from '../../../events/remedy.ts';
+import { step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts } from '../facts.ts';
 import { upgradeOn } from '../steps.ts';

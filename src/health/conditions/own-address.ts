@@ -1,5 +1,5 @@
 /** The conditions of a full member whose recorded address no longer leads to it. */
-import { asOperator, on } from '../../../events/remedy.ts';
+import { asOperator, on } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { setAddress } from '../steps.ts';
 import { of } from './of-facts.ts';

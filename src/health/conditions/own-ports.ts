@@ -1,4 +1,4 @@
-import { asRoot } from '../../../events/remedy.ts';
+import { asRoot } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 
 const COMMON = { severity: 'warning', area: 'kernel' } as const;

@@ -1,8 +1,8 @@
 /** The conditions about a peer's API, carrier and tunnel ports. */
 
-import { supports } from '../../../events/features.ts';
-import { asFullMember, asRoot, on, type Step, step } from '../../../events/remedy.ts';
 import type { Fallback } from '../../../events/text/fallback-text.ts';
+import { supports } from '../../vocabulary/features.ts';
+import { asFullMember, asRoot, on, type Step, step } from '../../vocabulary/remedy.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition } from '../contract.ts';
 import type { PeerFacts } from '../facts.ts';

@@ -1,7 +1,7 @@
-import { splitAddress } from '../../../events/net/address.ts';
-import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
-import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
+import { splitAddress } from '../../vocabulary/net/address.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
 import { doctorOn, FREE_A_NODE, upgradeOn } from '../steps.ts';

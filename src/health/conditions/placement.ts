@@ -1,4 +1,4 @@
-import { asFullMember, asRoot, on, step } from '../../../events/remedy.ts';
+import { asFullMember, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, PlacedService } from '../facts.ts';
 import { about, aboutNamed } from './of-facts.ts';

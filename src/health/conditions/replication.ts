@@ -1,7 +1,8 @@
 /** The conditions under which a peer answers but changes are delayed: full disks, lag and wrong clocks. */
-import { asFullMember, asOperator, asRoot, on, step } from '../../../events/remedy.ts';
+
 import { lossText } from '../../../events/text/describe.ts';
-import { MAX_SKEW_MS } from '../../../events/time/hlc.ts';
+import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import { doctorOn, readLog, SYNC_CLOCK } from '../steps.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';

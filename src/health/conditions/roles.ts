@@ -1,4 +1,4 @@
-import { asFullMember, asOperator, asRoot, on } from '../../../events/remedy.ts';
+import { asFullMember, asOperator, asRoot, on } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { about, of } from './of-facts.ts';
 

@@ -1,4 +1,4 @@
-import { asFullMember, type Step, step } from '../../../events/remedy.ts';
+import { asFullMember, type Step, step } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import type { HubGap } from '../facts.ts';
 import { aboutNamed } from './of-facts.ts';

@@ -1,5 +1,5 @@
 /** Notes for a security review of the installation. They change no exit code. */
-import { asRoot } from '../../../events/remedy.ts';
+import { asRoot } from '../../vocabulary/remedy.ts';
 import type { Condition } from '../contract.ts';
 import { of } from './of-facts.ts';
 

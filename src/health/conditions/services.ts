@@ -1,5 +1,5 @@
-import { asFullMember, asOperator, asRoot, step } from '../../../events/remedy.ts';
-import { type Cause, causeText, lapseText } from '../../../events/time/period.ts';
+import { asFullMember, asOperator, asRoot, step } from '../../vocabulary/remedy.ts';
+import { type Cause, causeText, lapseText } from '../../vocabulary/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { ServiceFacts } from '../facts.ts';
 import { changeService, doctorOn, RESTART, readLog, upgradeOn } from '../steps.ts';

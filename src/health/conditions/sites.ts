@@ -1,5 +1,5 @@
-import { asFullMember, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+import { asFullMember, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { CountedPackets, Facts, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
 import { about, aboutNamed } from './of-facts.ts';

@@ -1,7 +1,7 @@
-import type { Outcome } from '../../../events/deviation.ts';
-import { isWithin } from '../../../events/net/route-choice.ts';
-import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../../events/remedy.ts';
-import { deviationText } from '../../../events/text/deviation-text.ts';
+import type { Outcome } from '../../vocabulary/deviation.ts';
+import { isWithin } from '../../vocabulary/net/route-choice.ts';
+import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../vocabulary/remedy.ts';
+import { deviationText } from '../../vocabulary/text/deviation-text.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { DeviationFacts, Facts } from '../facts.ts';
 import { changeService } from '../steps.ts';

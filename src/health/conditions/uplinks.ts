@@ -1,6 +1,6 @@
-import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
 import { standbyReason } from '../../../events/text/uplink-text.ts';
+import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, UplinkFacts } from '../facts.ts';
 import { doctorOn, upgradeOn } from '../steps.ts';

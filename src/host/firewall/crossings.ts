@@ -1,8 +1,9 @@
 /** The ways on which the first packets of clients pass this host's forward hook. Pure. */
-import { isWithin, overlaps } from '../../../events/net/route-choice.ts';
+
 import type { Link } from '../../kernel/contract.ts';
 import { addressBits, type Bits, varying } from '../../kernel/rule-walk/bits.ts';
 import { type Device, newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
+import { isWithin, overlaps } from '../../vocabulary/net/route-choice.ts';
 import { type CarriedRoute, endOf, sampleOf, TUNNEL } from './traffic.ts';
 
 export type Interface = Extract<Device, object>;

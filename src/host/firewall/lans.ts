@@ -1,8 +1,9 @@
 /** Finds the interfaces of a host's own clients and servers. */
-import { overlaps } from '../../../events/net/route-choice.ts';
+
 import { rolesOf } from '../../../projections/desired/interface-roles.ts';
 import type { Rtnetlink } from '../../kernel/contract.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
+import { overlaps } from '../../vocabulary/net/route-choice.ts';
 import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from '../snapshot.ts';
 import type { Lan } from './crossings.ts';
 

@@ -1,10 +1,11 @@
 /** Reads the rules of other programs, for the exit and for doctor. */
-import type { Clock } from '../../../events/clock.ts';
+
 import { type Kernel, KernelError, type NftTable } from '../../kernel/contract.ts';
 import { listForeignTables } from '../../kernel/nft/foreign.ts';
 import { addressBits } from '../../kernel/rule-walk/bits.ts';
 import type { Host } from '../../kernel/rule-walk/host.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 
 /** Interfaces, queues and iptables-legacy change without a new generation of the ruleset. */
 const REREAD_MS = 1_000;

@@ -1,9 +1,10 @@
 /** The commands that let carried traffic pass a firewall, in the terms of the program that manages it. Pure. */
-import { asOperator, asRoot, type Step } from '../../../events/remedy.ts';
-import { shellWord } from '../../../events/text/shell-word.ts';
+
 import type { FirewallProgram } from '../../health/facts.ts';
 import type { Host, Place } from '../../kernel/rule-walk/host.ts';
 import { MARK } from '../../rules/state.ts';
+import { asOperator, asRoot, type Step } from '../../vocabulary/remedy.ts';
+import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Interface } from './crossings.ts';
 import { connectZones, permanently, zoneOf } from './firewalld.ts';
 import { iptablesOf, programOf, tableName } from './names.ts';

@@ -1,10 +1,11 @@
 /** Gathers everything that doctor and setup say about the host's firewall. */
-import { isWithin } from '../../../events/net/route-choice.ts';
+
 import type { Facts, KernelFacts } from '../../health/facts.ts';
 import { networkOf } from '../../kernel/rt/cidr.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { TABLE } from '../../rules/capture/table.ts';
 import { routeOfKey } from '../../rules/shared/select.ts';
+import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import { isOwnLink } from '../snapshot.ts';
 import { crossingsOf, type Lan } from './crossings.ts';
 import { offloadingRules, skippedRules } from './forward-rules.ts';

@@ -1,5 +1,5 @@
 /** Looks for the rule of another program that explains a counted outcome. Finding none proves nothing. */
-import type { Outcome, SampleFlow, Side, Suspect } from '../../../events/deviation.ts';
+
 import type { NftExpression } from '../../kernel/contract.ts';
 import { META_KEYS } from '../../kernel/nft/expressions.ts';
 import { ruleText } from '../../kernel/rt/rule-text.ts';
@@ -11,6 +11,7 @@ import { walk } from '../../kernel/rule-walk/walk.ts';
 import { isOwnRule } from '../../reconcilers/ownership.ts';
 import { BEHIND_FILTERS, PRIORITY } from '../../rules/hooks.ts';
 import { MARK } from '../../rules/state.ts';
+import type { Outcome, SampleFlow, Side, Suspect } from '../../vocabulary/deviation.ts';
 import { namesTunnels, ruleName } from './names.ts';
 import { createFirewallReader, type FirewallDeps } from './reader.ts';
 import { endOf, sampleOf, TUNNEL, walkFromTunnel } from './traffic.ts';

@@ -1,5 +1,5 @@
 /** The traffic that doctor follows through a host's rules. Pure. */
-import { type AnyChoice, choiceSuffix, portRanges } from '../../../events/net/route-choice.ts';
+
 import type { Link } from '../../kernel/contract.ts';
 import {
   addressBits,
@@ -17,6 +17,7 @@ import { type Hook, walk } from '../../kernel/rule-walk/walk.ts';
 import { BEHIND_FILTERS, PRIORITY } from '../../rules/hooks.ts';
 import { deviceName } from '../../rules/shared/devices.ts';
 import { MARK } from '../../rules/state.ts';
+import { type AnyChoice, choiceSuffix, portRanges } from '../../vocabulary/net/route-choice.ts';
 
 export interface CarriedRoute extends AnyChoice {
   /** This host's part in it. */

@@ -2,9 +2,10 @@
  * Looks a name up over any uplink that works. The system's resolver knows only the host's routing, and cannot be interrupted. So a
  * host with uplinks asks the name servers itself, in this order: by its routing, over its active uplinks, over its standbys.
  */
-import type { Clock, Random } from '../../../events/clock.ts';
+
 import { uplinkMark } from '../../../projections/desired/marks.ts';
 import type { UplinkState } from '../../reconcilers/uplinks/contract.ts';
+import type { Clock, Random } from '../../vocabulary/clock.ts';
 import { isInHostsFile, type ReadText, readNameServers } from './configuration.ts';
 import { type AddressType, decodeAnswer, encodeQuery } from './dns-message.ts';
 

@@ -3,9 +3,9 @@
  * the first datagram of a dump are queued, so nothing here polls. One request runs at a time.
  */
 
-import { pauseIfDue } from '../../../events/slices.ts';
 import { errnoName, type NativeAddon, SystemCallError, systemCall } from '../../native/addon.ts';
 import { hostInt, readHost16, readHost32, readHostInt32, writeHost16 } from '../../native/byte-order.ts';
+import { pauseIfDue } from '../../scheduling/slices.ts';
 import { KernelError } from '../contract.ts';
 import { attributeName, attributesIn } from './codec.ts';
 import { type Datagram, NLM_F_ACK, type SentMessage } from './datagram.ts';

@@ -1,6 +1,7 @@
 /** Reading and committing nf_tables, with the generation id as optimistic lock. */
-import { inSlices } from '../../../events/slices.ts';
+
 import type { NativeAddon } from '../../native/addon.ts';
+import { inSlices } from '../../scheduling/slices.ts';
 import {
   KernelError,
   type Nft,

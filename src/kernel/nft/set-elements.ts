@@ -1,7 +1,7 @@
 /** The elements of one set as the kernel holds them: read, or compared with what they should be. */
 
 import { createHash, type Hash } from 'node:crypto';
-import { forEachOf, inSlices, sorting } from '../../../events/slices.ts';
+import { forEachOf, inSlices, sorting } from '../../scheduling/slices.ts';
 import type { NftDeviation, NftElement, NftExpectedSet } from '../contract.ts';
 import { KernelError } from '../contract.ts';
 import type { Of } from '../netlink/codec.ts';

@@ -1,5 +1,5 @@
 /** Encodes an nf_tables transaction: BATCH_BEGIN with the generation it was computed from, the steps, BATCH_END. */
-import { atOnce, type Work } from '../../../events/slices.ts';
+import { atOnce, type Work } from '../../scheduling/slices.ts';
 import type {
   NftBaseChain,
   NftChain,

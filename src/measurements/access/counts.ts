@@ -1,11 +1,12 @@
 /** Reads how many connections each access rule has decided, from the guard and from the relay. */
-import type { Clock } from '../../../events/clock.ts';
+
 import type { Nft } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { accessCounts } from '../../rules/access/chains.ts';
 import { counterOf } from '../../rules/access/counters.ts';
 import { GUARD_TABLE } from '../../rules/guard/table.ts';
 import { FAMILIES } from '../../rules/shared/select.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { RuleUse } from './ledger.ts';
 
 export interface AccessCountsDeps {

@@ -1,5 +1,5 @@
 /** Keeps the count and the last use of each access rule. The file has one row for each rule that exists and was ever used. */
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import type { MeasurementFile } from '../file.ts';
 import { MINUTE_MS } from '../interval.ts';
 

@@ -1,5 +1,5 @@
 /** The traffic of a service or peer over time. */
-import { mapping, type Work } from '../../../events/slices.ts';
+import { mapping, type Work } from '../../scheduling/slices.ts';
 import type { Period, SeriesAnswer } from '../contract.ts';
 import {
   addFigures,

@@ -1,5 +1,5 @@
 /** The answers of the API are sums over these sources. */
-import { isoTime } from '../../../events/time/hlc.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { ClientsKept, Period } from '../contract.ts';
 import { type Dated, hasPayload } from '../interval.ts';
 import type { Recent } from '../recent.ts';

@@ -1,7 +1,7 @@
 /** The speed of a service in a past period, its limit, and the line beside its usual values. */
 import { type CallLosses, callLossOf } from '../../../events/call-loss.ts';
 import { rounded } from '../../../events/line-test.ts';
-import { sorting, type Work } from '../../../events/slices.ts';
+import { sorting, type Work } from '../../scheduling/slices.ts';
 import type { Period, SpeedAnswer, SpeedQuery } from '../contract.ts';
 import {
   addFigures,

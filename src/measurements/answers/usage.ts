@@ -1,5 +1,5 @@
 /** The amounts of a period by service, peer, uplink, client or day. */
-import { forEachOf, sorting, type Work } from '../../../events/slices.ts';
+import { forEachOf, sorting, type Work } from '../../scheduling/slices.ts';
 import type { UsageAnswer, UsageQuery } from '../contract.ts';
 import {
   addFigures,

@@ -1,11 +1,11 @@
 /** Keeps `table inet arctic_lines` while this host has peers, and reads it. No method rejects. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../../events/clock.ts';
-import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { Kernel, NftChange, NftSet, NftTable } from '../../kernel/contract.ts';
 import { canonicalTable } from '../../kernel/nft/canonical.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
 import { COUNT_SETS, compileLines, hexOfDevice, LINES_TABLE, UPLINK_COUNTS } from '../../rules/lines.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import type { DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { Bytes, Counted, ServiceBytes } from '../contract.ts';
 import { addBytes } from './payload.ts';
 import { type Owners, ownersOf, type PeerPlace } from './peer-places.ts';

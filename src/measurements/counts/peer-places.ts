@@ -1,8 +1,8 @@
 /** Which peers have which address. Pure. */
 import { isIP } from 'node:net';
-import type { DataPort } from '../../../events/net/data-ports.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import type { PeerPorts } from '../../rules/lines.ts';
+import type { DataPort } from '../../vocabulary/net/data-ports.ts';
 
 export interface PeerPlace {
   readonly peerId: string;

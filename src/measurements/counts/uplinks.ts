@@ -1,6 +1,7 @@
 /** Turns the bytes on each interface into those of each uplink. Pure. */
-import { endsOfPath, type Uplink } from '../../../events/net/uplinks.ts';
+
 import type { PathReport } from '../../engines/contract.ts';
+import { endsOfPath, type Uplink } from '../../vocabulary/net/uplinks.ts';
 import type { Bytes, UplinkBytes } from '../contract.ts';
 import { byPeer } from './wire-bytes.ts';
 

@@ -2,9 +2,10 @@
  * Books the flows of each reading on their routes. The file has one row for each route that exists and was ever used, and memory
  * holds only the growth since the last save. A service's own row dates its last flows that the engines could not tell apart.
  */
-import type { Clock } from '../../../events/clock.ts';
-import type { Traffic } from '../../../events/net/route-choice.ts';
-import { forEachOf, inSlices, type Work } from '../../../events/slices.ts';
+
+import { forEachOf, inSlices, type Work } from '../../scheduling/slices.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
+import type { Traffic } from '../../vocabulary/net/route-choice.ts';
 import { rest } from '../archive.ts';
 import type { Measurements, Period, ServiceFlows } from '../contract.ts';
 import type { MeasurementFile } from '../file.ts';

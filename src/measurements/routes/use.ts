@@ -1,6 +1,6 @@
 /** The use of one route, and the spans in which routes were measured. Pure. */
-import type { RouteUsage } from '../../../events/effect.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
+import type { RouteUsage } from '../../vocabulary/effect.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { Period } from '../contract.ts';
 import { DAY_MS, floorTo } from '../interval.ts';
 

@@ -1,4 +1,4 @@
-// The protocol, ports and exceptions of a narrowed route (events/net/route-choice.ts), for the relay and the tunnel.
+// The protocol, ports and exceptions of a narrowed route (src/vocabulary/net/route-choice.ts), for the relay and the tunnel.
 #pragma once
 
 #include <netinet/in.h>
@@ -16,7 +16,7 @@ constexpr int32_t kNoPort = -1;
 constexpr int32_t kHiddenPort = -2;
 
 // The shortest destination prefix that leads to this address. A link-local one, such as a cloud's metadata service, needs a
-// route that names its range (LINK_LOCAL in events/net/route-choice.ts).
+// route that names its range (LINK_LOCAL in src/vocabulary/net/route-choice.ts).
 inline uint8_t MinPrefixTo(const uint8_t* address, size_t width) {
   if (width == 4) return address[0] == 169 && address[1] == 254 ? 16 : 0;
   return address[0] == 0xfe && (address[1] & 0xc0) == 0x80 ? 10 : 0;

@@ -1,4 +1,4 @@
-// The number of a path: this host's uplink in the high four bits, and the peer's in the low ones (events/net/uplinks.ts).
+// The number of a path: this host's uplink in the high four bits, and the peer's in the low ones (src/vocabulary/net/uplinks.ts).
 // Uplink 0 is the routing of a host that has declared none.
 #pragma once
 

@@ -1,6 +1,5 @@
 /** The tunnel engine's configuration. Its policies share their blocks of routes with the desired state. */
-import type { PeerId } from '../../../events/brand.ts';
-import { forEachOf, type Work } from '../../../events/slices.ts';
+
 import type { RouteTable, TableRoute } from '../../../projections/desired/contract.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import type { EnginePath, EngineRoutes } from '../../engines/contract.ts';
@@ -9,6 +8,8 @@ import { hostWord } from '../../kernel/nft/expressions.ts';
 import { deviceName } from '../../rules/shared/devices.ts';
 import { agree, type MapValues } from '../../rules/shared/route-maps.ts';
 import type { DesiredTunnels } from '../../rules/tunnel/desired.ts';
+import { forEachOf, type Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
 import { toTreatment } from '../treatment.ts';
 
 export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;

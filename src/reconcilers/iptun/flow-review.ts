@@ -2,13 +2,14 @@
  * Reviews the conntrack entries of the tunnels' flows: after each change of the rules, and at intervals while there are such flows.
  * It restores ports (port-clashes.ts), extends timeouts (quiet-flows.ts), and tells the engine which end has opened each flow.
  */
-import type { Clock } from '../../../events/clock.ts';
-import { type Recurring, recurring } from '../../../events/recurring.ts';
-import { forEachOf, inSlices } from '../../../events/slices.ts';
+
 import type { TunnelEngine } from '../../engines/iptun/contract.ts';
 import type { Flows, TrackedFlow } from '../../kernel/contract.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { LABEL, MARK } from '../../rules/state.ts';
+import { type Recurring, recurring } from '../../scheduling/recurring.ts';
+import { forEachOf, inSlices } from '../../scheduling/slices.ts';
+import type { Clock } from '../../vocabulary/clock.ts';
 import { createSweeps } from '../sweeps.ts';
 import { cameByTunnel, type Steering, tunnelOf } from './passing-flows.ts';
 import { hasOtherPort, restorePorts } from './port-clashes.ts';

@@ -1,4 +1,3 @@
-import { isHexIn } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { findRoute, whyNotOnward } from '../../../projections/desired/find-route.ts';
 import { type Kernel, KernelError, type TrackedFlow } from '../../kernel/contract.ts';
@@ -10,6 +9,7 @@ import { LABEL, MARK } from '../../rules/state.ts';
 import type { KeptSources } from '../../rules/tunnel/kept-sources.ts';
 import { TESTING } from '../../rules/tunnel/openers.ts';
 import { TUNNEL_TABLE } from '../../rules/tunnel/table.ts';
+import { isHexIn } from '../../vocabulary/net/cidr.ts';
 
 /** The routes, the tunnel of each service, and the tunnels that are bypassed. */
 export interface Steering {

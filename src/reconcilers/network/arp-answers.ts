@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { mapping, type Work } from '../../../events/slices.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import type { NftExpression, NftRule, NftTable } from '../../kernel/contract.ts';
 import { canonicalRule } from '../../kernel/nft/canonical.ts';
 import { compare, interfaceNameBytes, loadMeta, loadPayload, verdict } from '../../kernel/nft/expressions.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import { mapping, type Work } from '../../scheduling/slices.ts';
 import type { Difference } from '../contract.ts';
 import { addressOf } from './addresses.ts';
 

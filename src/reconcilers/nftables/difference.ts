@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { forEachOf, type Work } from '../../../events/slices.ts';
 import type {
   NftChain,
   NftChange,
@@ -15,6 +14,7 @@ import {
   type RouteMaps,
 } from '../../rules/shared/route-maps.ts';
 import type { TableFrame } from '../../rules/shared/table-frame.ts';
+import { forEachOf, type Work } from '../../scheduling/slices.ts';
 import type { Difference } from '../contract.ts';
 import type { ElementNames } from './element-names.ts';
 

@@ -1,8 +1,8 @@
-import { choiceSuffix } from '../../../events/net/route-choice.ts';
 import { hostWord } from '../../kernel/nft/expressions.ts';
 import { INTERFACES } from '../../rules/shared/packets.ts';
 import type { RouteElement } from '../../rules/shared/route-maps.ts';
 import { routeOfKey } from '../../rules/shared/select.ts';
+import { choiceSuffix } from '../../vocabulary/net/route-choice.ts';
 import type { Difference } from '../contract.ts';
 
 /** Says in an operator's words what an element stands for. */

@@ -1,9 +1,10 @@
 /** Observes, plans and commits the nftables tables of one reconciler. They share their maps of routes. */
-import { inSlices, type Work } from '../../../events/slices.ts';
+
 import { KernelError, type Nft, type NftChain, type NftSet, type NftTable } from '../../kernel/contract.ts';
 import type { RouteMaps } from '../../rules/shared/route-maps.ts';
 import type { SecondLook, TableFrame } from '../../rules/shared/table-frame.ts';
 import { isTally } from '../../rules/shared/tally.ts';
+import { inSlices, type Work } from '../../scheduling/slices.ts';
 import type { Difference, ObserveScope } from '../contract.ts';
 import {
   compareTables,

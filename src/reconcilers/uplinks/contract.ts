@@ -1,5 +1,5 @@
-import type { Uplink } from '../../../events/net/uplinks.ts';
-import type { UplinkFault } from '../../../events/reasons/uplink.ts';
+import type { Uplink } from '../../vocabulary/net/uplinks.ts';
+import type { UplinkFault } from '../../vocabulary/reasons/uplink.ts';
 
 /** A declared uplink of this host, as the kernel shows it. Only the engines can tell whether packets arrive. */
 export interface UplinkState extends Uplink {

@@ -1,9 +1,9 @@
 /** Finds the declared uplinks among the links, addresses and routes of the host. Pure. */
 
-import type { Uplink } from '../../../events/net/uplinks.ts';
-import { type UplinkFault, type UplinkFaultCode, uplinkFault } from '../../../events/reasons/uplink.ts';
 import type { Address, IpFamily, Link, PolicyRule, Route, RouteOptions } from '../../kernel/contract.ts';
 import { canonicalCidr, networkOf, parseCidr } from '../../kernel/rt/cidr.ts';
+import type { Uplink } from '../../vocabulary/net/uplinks.ts';
+import { type UplinkFault, type UplinkFaultCode, uplinkFault } from '../../vocabulary/reasons/uplink.ts';
 import { addressOf } from '../network/addresses.ts';
 import { isOwnRoute } from '../ownership.ts';
 import { ANYWHERE, optionsOf } from '../policy-routes.ts';

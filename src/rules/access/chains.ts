@@ -8,8 +8,7 @@
  *   access_client    a packet that a route takes, whether its service is carried or bypassed. Its sender gets an error.
  *   access_own       the same for this host's programs.
  */
-import type { Cidr } from '../../../events/brand.ts';
-import { isHexIn } from '../../../events/net/cidr.ts';
+
 import type { PolicyRule } from '../../../projections/access/policy.ts';
 import type { DesiredAccess, DesiredFirewall } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -28,6 +27,8 @@ import {
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { isHexIn } from '../../vocabulary/net/cidr.ts';
 import { hooked } from '../hooks.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import {

@@ -4,10 +4,7 @@
  * Each combination of prefix lengths and kind of port range has one map, whose value is the rule's counter. A rule with many networks
  * on both sides would fill the maps with their product. Its longer lists are tested apart from the key, once for all rules that share them.
  */
-import type { Cidr } from '../../../events/brand.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
-import { type AddressRange, rangesOf } from '../../../events/net/ranges.ts';
-import { protocolsOf } from '../../../events/net/route-choice.ts';
+
 import type { PolicyRule } from '../../../projections/access/policy.ts';
 import type { Reading } from '../../../projections/desired/contract.ts';
 import { keyOfTraffic, portBlocks } from '../../../projections/desired/pieces.ts';
@@ -25,6 +22,10 @@ import {
   matchFamily,
   outsideOfRange,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
+import { type AddressRange, rangesOf } from '../../vocabulary/net/ranges.ts';
+import { protocolsOf } from '../../vocabulary/net/route-choice.ts';
 import { deviceName } from '../shared/devices.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from '../shared/select.ts';

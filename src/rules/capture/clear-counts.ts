@@ -5,7 +5,6 @@
  * the cause does not matter. They change no packet. src/outcomes reads the counts.
  */
 
-import type { Outcome } from '../../../events/deviation.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftTable } from '../../kernel/contract.ts';
 import {
   bitwise,
@@ -28,6 +27,7 @@ import {
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Outcome } from '../../vocabulary/deviation.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { MIN_CLIENT_PORT } from '../shared/flow-keys.ts';

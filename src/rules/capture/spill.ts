@@ -5,7 +5,6 @@
  * While a service is crowded, its first SYNs do so too.
  */
 
-import type { Cidr } from '../../../events/brand.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
@@ -23,6 +22,7 @@ import {
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import {
   accept,

@@ -5,8 +5,7 @@
  *   tracked    checks the packets that `arriving` cannot judge by their addresses: those to this host, and those of one-way services.
  *              A direct packet of a carried flow would release the flow (carried-ends.ts), and its replies would leave unencrypted.
  */
-import type { Cidr } from '../../../events/brand.ts';
-import { familyOf } from '../../../events/net/cidr.ts';
+
 import type { Bypass, DesiredFirewall } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -23,6 +22,8 @@ import {
   matchNoReversePath,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
 import { hooked } from '../hooks.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { isOriginal, isReply, notAnError, toThisHostOrGroup } from '../shared/packets.ts';

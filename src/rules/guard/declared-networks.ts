@@ -2,9 +2,7 @@
  * The guard's rules for the clients that a service with `keep_source` declares. Their servers answer to the clients' own addresses,
  * through whichever exit they have a route to. That exit may never have seen the client, so these rules keep no state. Pure.
  */
-import type { Cidr } from '../../../events/brand.ts';
-import { familyOf } from '../../../events/net/cidr.ts';
-import { choiceSuffix, isNarrowed, portRanges, protocolsOf } from '../../../events/net/route-choice.ts';
+
 import type { GuardedNetworks, GuardedServers } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
 import {
@@ -22,6 +20,9 @@ import {
   portBytes,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
+import { choiceSuffix, isNarrowed, portRanges, protocolsOf } from '../../vocabulary/net/route-choice.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { isOriginal } from '../shared/packets.ts';
 import { matchDestination } from '../shared/select.ts';

@@ -1,5 +1,5 @@
 /** The guard's rules that keep a service's packets for an inner network off the default route. They stand before any port fails. Pure. */
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
+
 import type { InnerNetwork } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -24,6 +24,7 @@ import {
   setCtLabel,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { sentByThisHost } from '../shared/packets.ts';
 import { ADDRESSES, loadAddress, matchDestination } from '../shared/select.ts';

@@ -2,7 +2,7 @@
  * The guard's last check: a packet for a protected network does not follow a default route. It reads addresses and the device, and no
  * service or verdict on the flow, so it holds whatever became of those. Only packets that this host sends itself are exempt. Pure.
  */
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
+
 import type { ProtectedNetwork, Protection } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
@@ -16,6 +16,7 @@ import {
   matchLocalSource,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
 import { fromAgent, isReply, sentByThisHost } from '../shared/packets.ts';
 import { ADDRESSES, FAMILIES, loadKey } from '../shared/select.ts';
 import { tally, tallyMap } from '../shared/tally.ts';

@@ -16,7 +16,6 @@
  * An exit knows its side of the traffic from the configuration (declared-networks.ts), and drops it if it arrives unencrypted (arrivals.ts).
  */
 
-import { familyOf } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import type { NftChain, NftRule } from '../../kernel/contract.ts';
 import {
@@ -42,6 +41,7 @@ import {
   renewInSet,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
 import { checkStateless, compileAccess } from '../access/chains.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';

@@ -1,5 +1,3 @@
-import type { Cidr } from '../../../events/brand.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { IpFamily, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   interfaceNameBytes,
@@ -10,6 +8,8 @@ import {
   matchFamily,
   notInSet,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
 import { deviceName } from './devices.ts';
 import { ADDRESSES, type ClassHead, loadAddress, type View } from './select.ts';
 

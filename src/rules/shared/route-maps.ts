@@ -1,5 +1,5 @@
 /** The kernel's sets of routes, as views of the desired classes: they hold no copy of any route. */
-import type { ServiceId } from '../../../events/brand.ts';
+
 import type {
   Cell,
   DesiredFirewall,
@@ -11,6 +11,7 @@ import type {
 } from '../../../projections/desired/contract.ts';
 import { findRow, pairChangedRows, pairRows, rowsOf } from '../../../projections/desired/route-table.ts';
 import type { NftElement, NftExpectedSet } from '../../kernel/contract.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
 import { cellsName, className, keyTypesOf, mapName, sparedName } from './select.ts';
 
 /** The value that the routes of each service have in the maps, in hex. */

@@ -1,6 +1,3 @@
-import type { Cidr } from '../../../events/brand.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
-import { LINK_LOCAL } from '../../../events/net/route-choice.ts';
 import type { DesiredFirewall, StepHead as Head, RouteClass } from '../../../projections/desired/contract.ts';
 import { skipsLinkLocal } from '../../../projections/desired/precedence.ts';
 import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -22,6 +19,9 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { textOfAddress } from '../../kernel/rt/cidr.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
+import { LINK_LOCAL } from '../../vocabulary/net/route-choice.ts';
 
 /**
  * How a packet's route is found: one map a class of plain routes (a pair of prefix lengths at one priority), a few maps of pieces

@@ -5,8 +5,6 @@
  * maps. So a new route ends the shortcut before the next packet, and a saved guard or a dead agent leaves no outdated verdict.
  */
 
-import type { Cidr } from '../../../events/brand.ts';
-import { addressHex, familyOf, prefixLength } from '../../../events/net/cidr.ts';
 import type { DesiredFirewall, RouteClass, TableRoute } from '../../../projections/desired/contract.ts';
 import type { IpFamily, NftExpression, NftRule } from '../../kernel/contract.ts';
 import {
@@ -19,6 +17,8 @@ import {
   matchInputInterface,
   outsideOfRange,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts';
 import { LABEL, MARK } from '../state.ts';
 import { accept, notOurs } from './packets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from './select.ts';

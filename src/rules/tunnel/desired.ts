@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import type { ServiceId } from '../../../events/brand.ts';
 import type { DesiredFirewall, DesiredIptun, DesiredTproxy } from '../../../projections/desired/contract.ts';
+import type { ServiceId } from '../../vocabulary/brand.ts';
 import { entersIpv6 } from '../shared/select.ts';
 
 /** The tunnel carries what the other planes do not, by the same routes: so it follows from all three. */

@@ -1,9 +1,5 @@
 /** Finds the tunnels and routes of the services with `keep_source`, for the rules of kept-sources.ts. Pure. */
-import type { Cidr } from '../../../events/brand.ts';
-import { familyOf } from '../../../events/net/cidr.ts';
-import { networkIndex } from '../../../events/net/network-index.ts';
-import { isWithin } from '../../../events/net/route-choice.ts';
-import type { Work } from '../../../events/slices.ts';
+
 import type { RouteClass, RouteTable } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
@@ -12,6 +8,11 @@ import { expandShared } from '../../../projections/desired/site-routes.ts';
 import type { Masquerade } from '../../engines/tproxy/contract.ts';
 import type { Address, IpFamily, TrackedFlow } from '../../kernel/contract.ts';
 import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
+import { networkIndex } from '../../vocabulary/net/network-index.ts';
+import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import { deviceName } from '../shared/devices.ts';
 import { type ClassHead, className } from '../shared/select.ts';
 import type { DesiredTunnels } from './desired.ts';

@@ -6,7 +6,7 @@
  *           The networks that it masquerades, such as those of containers, get the same address.
  *   hub     carries an address of those networks on only if the tunnel that it came from may show it.
  */
-import type { Cidr, ServiceId } from '../../../events/brand.ts';
+
 import type { IpFamily, NftChain, NftExpression, NftRule } from '../../kernel/contract.ts';
 import {
   compare,
@@ -25,6 +25,7 @@ import {
   sourceNat,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr, ServiceId } from '../../vocabulary/brand.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
 import { FORMS } from '../shared/flow-keys.ts';
 import { networkSets } from '../shared/network-sets.ts';

@@ -4,9 +4,10 @@
  * The engine has no memory of flows. It admits the questions of a peer's own services, and any packet that could answer a service of
  * this host. Where a peer has both, the kernel needs its routes to tell them apart (border.ts).
  */
-import type { Work } from '../../../events/slices.ts';
+
 import type { RouteClass } from '../../../projections/desired/contract.ts';
 import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts';
+import type { Work } from '../../scheduling/slices.ts';
 import { deviceName } from '../shared/devices.ts';
 import { className } from '../shared/select.ts';
 import type { DesiredTunnels } from './desired.ts';

@@ -1,9 +1,9 @@
 /** Connected offices in any number. The log and the head office's agent are real, and the scene plays each member's report. */
 import type { Page, Route } from 'playwright-core';
 import type { Test } from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { createHarness } from '../../unit/api/harness.ts';
 
 const TOWNS =

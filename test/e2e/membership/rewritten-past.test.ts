@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { openLogReader } from '../../../events/log/log.ts';
@@ -14,6 +13,7 @@ import { publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { parseNote, verifyAuthor } from '../../../events/proof/signed-note.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
 import { readPeerKey } from '../../../src/identity/peer-key.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { replicated } from '../scenes/barrier.ts';
 import { createCluster, eventually } from '../scenes/cluster.ts';
 

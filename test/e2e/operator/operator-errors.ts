@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ErrorCode } from '../../../events/errors.ts';
 import type { ExecResult } from '../../../ops/lab/lab.ts';
+import type { ErrorCode } from '../../../src/vocabulary/errors.ts';
 import { createIssuer, eventually } from '../scenes/cluster.ts';
 import { heal, split } from '../scenes/split.ts';
 import { MOST_SERVICES, type World } from './operator-world.ts';

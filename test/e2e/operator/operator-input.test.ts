@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { GROUPS } from '../../../cli/table.ts';
-import { EXIT } from '../../../events/errors.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
 import fc from '../../properties.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'arctic-input-'));

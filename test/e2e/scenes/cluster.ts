@@ -2,8 +2,6 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
-import { createIds } from '../../../events/ids.ts';
 import {
   type ApiResponse,
   createLab,
@@ -15,6 +13,8 @@ import {
 import { createNat, type Line, type Nat } from '../../../ops/lab/nat.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 
 export interface Bootstrapped {
   readonly peer_id: string;

@@ -1,11 +1,11 @@
 /** An engine in a process of its own, led by its parent over IPC. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock } from '../../../events/clock.ts';
 import type { TproxyConfig, TproxyEngine } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyEngine } from '../../../src/engines/tproxy/engine.ts';
 import type { RelayOptions } from '../../../src/engines/tproxy/relay-options.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../src/native/relay/addon.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { createTestKeys } from './keys.ts';
 
 export type HostCall =

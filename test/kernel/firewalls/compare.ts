@@ -1,11 +1,11 @@
 /** The exit's verdict on invented firewalls, against the kernel's on a real client. */
 import type { Test } from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { createLab } from '../../../ops/lab/lab.ts';
 import { namespacePath } from '../../../ops/lab/namespaces.ts';
 import { programPath } from '../../../ops/lab/packages.ts';
 import { createOwnServices } from '../../../src/host/firewall/own-services.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { dial, outcome, serve } from '../tcp-ends.ts';
 import { ADDRESSES, inventFirewall, PORTS } from './rulesets.ts';
 

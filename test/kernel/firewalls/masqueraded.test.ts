@@ -1,9 +1,9 @@
 /** The networks that an entry shows with its own address. test/e2e/routed compares the result with a routed line. */
 import t from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { isMasqueraded } from '../../../src/host/firewall/masqueraded.ts';
 import { createFirewallReader } from '../../../src/host/firewall/reader.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { makeSpaces } from '../netns.ts';
 
 const chain = (table: string, type: string, rules: string) =>

@@ -1,8 +1,8 @@
 /** The exit's reading of its firewall, compared with the kernel's own verdict on a real client. */
 import t from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { createOwnServices } from '../../../src/host/firewall/own-services.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { joinByVeth, makeNetns } from '../netns.ts';
 import { dial, outcome, serve } from '../tcp-ends.ts';
 

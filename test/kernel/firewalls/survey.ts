@@ -1,7 +1,7 @@
-import { systemClock } from '../../../events/clock.ts';
-import type { Step } from '../../../events/remedy.ts';
 import { type SurveyOptions, surveyFirewall } from '../../../src/host/firewall/survey.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
+import type { Step } from '../../../src/vocabulary/remedy.ts';
 
 export const survey = (kernel: Kernel, options: Partial<SurveyOptions> = {}) =>
   surveyFirewall(

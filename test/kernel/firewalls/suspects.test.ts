@@ -1,7 +1,7 @@
 /** The rule that the agent names for dropped connections. */
 import t from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { createSuspects } from '../../../src/host/firewall/suspects.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { makeLab } from '../reconcilers/lab.ts';
 
 t.test('a suspect is certain if it stops every such connection, as a SYN proxy does', async (t) => {

@@ -2,8 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import type { ServiceId } from '../../../events/brand.ts';
-import { systemClock } from '../../../events/clock.ts';
 import type { TunnelConfig, TunnelEngine } from '../../../src/engines/iptun/contract.ts';
 import { createTunnelEngine } from '../../../src/engines/iptun/engine.ts';
 import { type Direction, derivePairKeys, type PairKeys } from '../../../src/identity/key-schedule.ts';
@@ -12,6 +10,8 @@ import { loadAddon } from '../../../src/native/addon.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
 import { MARK } from '../../../src/rules/state.ts';
 import type { DesiredTunnels } from '../../../src/rules/tunnel/desired.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 
 export type HostCall =
   | {

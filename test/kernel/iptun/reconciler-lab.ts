@@ -5,9 +5,9 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Test } from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { MARK } from '../../../src/rules/state.ts';
 import type { DesiredTunnels } from '../../../src/rules/tunnel/desired.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { routesOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeNetns, type Netns } from '../netns.ts';
 import { type EngineHost, startHost } from './lab.ts';

@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Test } from 'tap';
-import { pathNumber } from '../../../events/net/uplinks.ts';
 import { compileTool } from '../../../ops/lab/build-tools.ts';
 import { uplinkMark } from '../../../projections/desired/marks.ts';
 import type { EnginePath } from '../../../src/engines/contract.ts';
+import { pathNumber } from '../../../src/vocabulary/net/uplinks.ts';
 import { joinByVeth, makeNetns } from '../netns.ts';
 import { configOf, INSIDE, startHost } from './lab.ts';
 

@@ -1,9 +1,9 @@
 /** Replies leave by the interface their client came in by, where no other host knows a way round. */
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, type Lab, makeLab, serviceId, WORLD } from './lab.ts';
 

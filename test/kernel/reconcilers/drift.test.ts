@@ -1,10 +1,10 @@
 /** The whole inner loop on the real kernel: log, projections, runner, rules; and what others do to them. */
 
 import t, { type Test } from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { type Kernel, KernelError } from '../../../src/kernel/contract.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { History, peer } from '../../unit/projections/history.ts';
 import { MemoryLog } from '../../unit/projections/memory-log.ts';
 import { createKernelReconcilers } from '../../unit/reconcilers/kernel-reconcilers.ts';

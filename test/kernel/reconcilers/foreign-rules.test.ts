@@ -1,9 +1,9 @@
 /** The log has the text of each routing rule that bears on Arctic's own. */
 
 import t from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { createRuleRecord } from '../../../src/agent/rule-record.ts';
 import { createHostWatch } from '../../../src/host/watch.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { peer } from '../../unit/projections/history.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { makeLab } from './lab.ts';

@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
 import { openDialer, openListener } from '../../../src/native/transparent.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { mayMakeNamespaces } from '../netns.ts';
 import { desiredOf, firewallOf, makeLab } from './lab.ts';
 

@@ -1,12 +1,12 @@
 /** A service's interface with an address in the network of its host: clients reach it, and the host goes on as before. */
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { hostInt, writeHost16, writeHost32 } from '../../../src/native/byte-order.ts';
 import { AF_INET6, addressBytes } from '../../../src/native/sockaddr.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, firewallOf, type Lab, makeLab, serviceId, WORLD } from './lab.ts';
 

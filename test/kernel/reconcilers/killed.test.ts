@@ -4,7 +4,6 @@
  * is never sent, nor any later one, and then the sockets are closed.
  */
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { DesiredFirewall, DesiredInterface } from '../../../projections/desired/contract.ts';
 import type { Kernel } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
@@ -12,6 +11,7 @@ import { loadAddon, type NativeAddon } from '../../../src/native/addon.ts';
 import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { makeNetns, mayMakeNamespaces, type Netns } from '../netns.ts';
 import { desiredOf, LISTEN_PORT, serviceId } from './lab.ts';
 

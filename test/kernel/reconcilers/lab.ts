@@ -3,8 +3,6 @@
 import { once } from 'node:events';
 import { createServer, Socket } from 'node:net';
 import type { Test } from 'tap';
-import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
-import { atOnce } from '../../../events/slices.ts';
 import type { DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { listClasses } from '../../../projections/desired/firewall.ts';
 import type { RouteView } from '../../../projections/views.ts';
@@ -18,6 +16,8 @@ import { wholeTable } from '../../../src/reconcilers/nftables/difference.ts';
 import { routeMaps } from '../../../src/rules/shared/route-maps.ts';
 import type { TableFrame } from '../../../src/rules/shared/table-frame.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { readMark } from '../../unit/engines/tproxy/stream-ends.ts';
 import { tableOf } from '../../unit/projections/route-tables.ts';
 import { joinByVeth, makeSpaces, type Netns } from '../netns.ts';

@@ -5,17 +5,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import ipaddr from 'ipaddr.js';
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
-import type { Fate } from '../../../events/effect.ts';
-import { addressHex } from '../../../events/net/cidr.ts';
-import {
-  type AnyChoice,
-  checkChoice,
-  destinationOf,
-  isNarrowed,
-  isWithin,
-} from '../../../events/net/route-choice.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
@@ -31,6 +20,17 @@ import { type RouteMaps, routeMaps } from '../../../src/rules/shared/route-maps.
 import { canonicalFrame } from '../../../src/rules/shared/table-frame.ts';
 import { marksOfServices } from '../../../src/rules/tunnel/desired.ts';
 import { SECOND_LOOK, TUNNEL_TABLE } from '../../../src/rules/tunnel/table.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
+import type { Fate } from '../../../src/vocabulary/effect.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
+import {
+  type AnyChoice,
+  checkChoice,
+  destinationOf,
+  isNarrowed,
+  isWithin,
+} from '../../../src/vocabulary/net/route-choice.ts';
 import fc from '../../properties.ts';
 import { changesOf, UNLIMITED } from '../../unit/projections/effect-flows.ts';
 import { History, id, peer } from '../../unit/projections/history.ts';

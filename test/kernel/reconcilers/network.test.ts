@@ -1,12 +1,12 @@
 /** Interfaces of services on the real kernel, read back by `ip`. */
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { AF_PACKET, arpAnnouncement, arpProbe, packetAddress } from '../../../src/kernel/rt/arp.ts';
 import { loadAddon, systemCall } from '../../../src/native/addon.ts';
 import { createNetworkReconciler, type NetworkOptions } from '../../../src/reconcilers/network.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { eventually } from '../../e2e/scenes/cluster.ts';
 import { exactly } from '../../patterns.ts';
 import { makeNetns, mayMakeNamespaces } from '../netns.ts';

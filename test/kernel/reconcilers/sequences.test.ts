@@ -4,11 +4,11 @@
  */
 
 import t, { type Test } from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { type Kernel, KernelError } from '../../../src/kernel/contract.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import fc from '../../properties.ts';
 import { deriveOne } from '../../unit/projections/derived.ts';
 import { foldOf, History, id, peer } from '../../unit/projections/history.ts';

@@ -1,7 +1,6 @@
 /** The routing of uplinks, as `ip route get` sees it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { uplinksOf } from '../../../events/net/uplinks.ts';
 import { ipBatch } from '../../../ops/lab/namespaces.ts';
 import { uplinkMark } from '../../../projections/desired/marks.ts';
 import { assignNumbers } from '../../../projections/desired/numbers.ts';
@@ -10,6 +9,7 @@ import { createKernel } from '../../../src/kernel/kernel.ts';
 import { NO_UPLINKS } from '../../../src/reconcilers/uplinks/contract.ts';
 import { createUplinksReconciler } from '../../../src/reconcilers/uplinks.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import { uplinksOf } from '../../../src/vocabulary/net/uplinks.ts';
 import { firstSeed } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { makeSpaces, mayMakeNamespaces } from '../netns.ts';

@@ -4,7 +4,7 @@ import { createContext } from '../../../cli/client/session.ts';
 import { GLOBAL_FLAGS } from '../../../cli/parse/global-flags.ts';
 import { createInput } from '../../../cli/parse/input.ts';
 import { signInAfterRestore } from '../../../cli/setup/restored-host.ts';
-import { systemClock } from '../../../events/clock.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { iso } from '../../cluster/ask-past.ts';
 import { call, run } from '../../cluster/world.ts';
 import { withSimulatedCluster } from './cluster.ts';

@@ -3,10 +3,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { systemRandom } from '../../../events/clock.ts';
-import { createIds } from '../../../events/ids.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
 import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
+import { systemRandom } from '../../../src/vocabulary/clock.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
 import { networksOf, routesOf } from '../../cluster/plan.ts';
 import { withPlannedNames } from '../../cluster/renames.ts';

@@ -1,6 +1,7 @@
 /** The interfaces of a simulated host and its world, for the engines, the platform and the clients. */
-import type { Clock, Random } from '../../../events/clock.ts';
+
 import type { CarrierKeys } from '../../../src/engines/tproxy/contract.ts';
+import type { Clock, Random } from '../../../src/vocabulary/clock.ts';
 import type { Site } from '../../cluster/contract.ts';
 import type { FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import type { Packet, Passage } from '../../fake-kernel/packets.ts';

@@ -2,11 +2,11 @@
 import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pino } from 'pino';
-import type { Random } from '../../../events/clock.ts';
 import { startRuns } from '../../../src/agent/runs.ts';
 import { loadSavedGuard } from '../../../src/host/saved-guard.ts';
 import type { NftTally } from '../../../src/kernel/contract.ts';
 import { readSettings } from '../../../src/settings.ts';
+import type { Random } from '../../../src/vocabulary/clock.ts';
 import type { Plan, Site } from '../../cluster/contract.ts';
 import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { type Packet, type Passage, pass, routeOf } from '../../fake-kernel/packets.ts';

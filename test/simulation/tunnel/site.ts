@@ -1,9 +1,10 @@
 /** A site with several lines and its exit, under a virtual clock. The paths' logic is real; the threads are a model of their counts. */
-import { endsOfPath, pathNumber } from '../../../events/net/uplinks.ts';
+
 import { PeerPaths } from '../../../src/engines/iptun/peer-paths.ts';
 import type { Target } from '../../../src/engines/iptun/prober.ts';
 import { ECHO, NO_TOTALS, type PathTotals, TRAIN } from '../../../src/engines/iptun/totals.ts';
 import { createStandbyExchange } from '../../../src/paths/standby-exchange.ts';
+import { endsOfPath, pathNumber } from '../../../src/vocabulary/net/uplinks.ts';
 
 export interface Line {
   rttMs: number;

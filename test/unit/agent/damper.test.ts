@@ -1,18 +1,18 @@
 /** A peer with 50 services flaps, in virtual time, on a real log. */
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { PeerId, Position } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { createIds, newCorrelationId, newEventId } from '../../../events/ids.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import { surroundings } from '../../../events/time/flapping.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId, Position } from '../../../src/vocabulary/brand.ts';
+import { createIds, newCorrelationId, newEventId } from '../../../src/vocabulary/ids.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import { openHost, operator, routeAdded, seededRandom, temporaryDirectory } from '../events/given-log.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 

@@ -1,14 +1,14 @@
 /** From the engines' measurements to the desired state and the state of a service, under virtual time. */
 
 import t from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
-import { recurring } from '../../../events/recurring.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { servicesNow } from '../../../src/api/verdicts.ts';
 import { createDesired } from '../../../src/desired-state/desired.ts';
 import { createFailover } from '../../../src/desired-state/failover.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { marksOfServices } from '../../../src/rules/tunnel/desired.ts';
+import { recurring } from '../../../src/scheduling/recurring.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { createSingle } from '../../simulation/tunnel/single.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';

@@ -2,10 +2,6 @@
 
 import { EventEmitter } from 'node:events';
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { DEFAULT_PORTS } from '../../../events/net/data-ports.ts';
-import { uplinksOf } from '../../../events/net/uplinks.ts';
-import { uplinkFault } from '../../../events/reasons/uplink.ts';
 import { uplinkMark } from '../../../projections/desired/marks.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import { createUplinkAnnouncement } from '../../../src/commands/uplink-announcement.ts';
@@ -14,6 +10,10 @@ import { pathsPerUplink, pathsTo } from '../../../src/desired-state/paths.ts';
 import { createUplinkRace } from '../../../src/host/uplink-race.ts';
 import type { Delivery } from '../../../src/kernel/contract.ts';
 import { NO_UPLINKS, type OwnUplinks } from '../../../src/reconcilers/uplinks/contract.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { DEFAULT_PORTS } from '../../../src/vocabulary/net/data-ports.ts';
+import { uplinksOf } from '../../../src/vocabulary/net/uplinks.ts';
+import { uplinkFault } from '../../../src/vocabulary/reasons/uplink.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 
 /** Each uplink as its addresses. */

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { request } from 'undici';
-import { createAuditVerifier } from '../../../events/audit/verify.ts';
 import { createChanges } from '../../../projections/history/change.ts';
+import { createAuditVerifier } from '../../../src/audit/verify.ts';
 import { createHarness } from './harness.ts';
 
 t.setTimeout(240_000);

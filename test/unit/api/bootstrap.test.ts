@@ -1,9 +1,9 @@
 import t from 'tap';
 import { Compile } from 'typebox/compile';
-import { createIds } from '../../../events/ids.ts';
 import { ClusterIdentity } from '../../../src/api/schemas/cluster.ts';
 import { BootstrapAnswer, License } from '../../../src/api/schemas/license.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { agentStarted, operator } from '../events/given-log.ts';
 import { random } from '../local-peer.ts';
 import { createHarness } from './harness.ts';

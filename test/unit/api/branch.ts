@@ -1,8 +1,8 @@
 /** A full member's API, and the key of a limited member that has a changed program. */
 import type { Test } from 'tap';
-import type { ClientId } from '../../../events/brand.ts';
 import { logUsesRoles } from '../../../projections/roles.ts';
 import { writeHop } from '../../../src/api/auth/hop.ts';
+import type { ClientId } from '../../../src/vocabulary/brand.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createHarness } from './harness.ts';
 

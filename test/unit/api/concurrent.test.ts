@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { SPAN } from '../../../src/api/handlers/event-pages.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import { keyOf, openHost, operator, setClock, temporaryDirectory } from '../events/given-log.ts';
 import { createHarness } from './harness.ts';
 

@@ -1,10 +1,10 @@
 /** However long the log, and however little of it fits, no call looks at more than a span of it. */
 import t from 'tap';
-import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { PageOptions, ReadFilter } from '../../../events/log/contract.ts';
-import { inSlices } from '../../../events/slices.ts';
 import { readEvents, SPAN } from '../../../src/api/handlers/event-pages.ts';
+import { inSlices } from '../../../src/scheduling/slices.ts';
+import type { Position } from '../../../src/vocabulary/brand.ts';
 
 t.test('events that fit are found across spans, in either order', async (t) => {
   const head = (5 * SPAN + 7) as Position;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { exactly } from '../../patterns.ts';
 import {
   agentStarted,

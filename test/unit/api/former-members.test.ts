@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { newIdentity, random } from '../local-peer.ts';
 import { createHarness } from './harness.ts';

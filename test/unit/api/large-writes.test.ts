@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { nextSlice, type Work } from '../../../events/slices.ts';
+import { nextSlice, type Work } from '../../../src/scheduling/slices.ts';
 import { createHarness } from './harness.ts';
 
 const routesOf = (priority: number) =>

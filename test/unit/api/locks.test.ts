@@ -1,9 +1,9 @@
 /** A site's requests about a locked service, as the full member that decides them sees them. */
 import t, { type Test } from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import { hostEnforcesLocks } from '../../../projections/locks.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import { decideLeave } from '../../../src/commands/peers.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { createHarness } from './harness.ts';
 
 const BY = { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' } as const;

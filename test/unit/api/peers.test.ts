@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { Compile } from 'typebox/compile';
-import { ArcticError } from '../../../events/errors.ts';
 import { ClusterStatus } from '../../../src/api/schemas/cluster.ts';
 import { listOf } from '../../../src/api/schemas/fields.ts';
 import { Peer } from '../../../src/api/schemas/peers.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { exactly } from '../../patterns.ts';
 import { createHarness } from './harness.ts';
 

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { HandshakeError, peerReason } from '../../../events/reasons/peer.ts';
+import { HandshakeError, peerReason } from '../../../src/vocabulary/reasons/peer.ts';
 import { createHarness } from './harness.ts';
 
 /** `old` is a source, a target and a fallback. `next` has its address. */

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { Agent, request } from 'undici';
-import { ArcticError } from '../../../events/errors.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { createHarness } from './harness.ts';
 
 t.test('what is not a request of ours changes nothing', async (t) => {

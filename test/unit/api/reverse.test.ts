@@ -1,7 +1,7 @@
 import { BlockList } from 'node:net';
 import t, { type Test } from 'tap';
-import { checkNetwork, withoutNetworks } from '../../../events/net/cidr.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
+import { checkNetwork, withoutNetworks } from '../../../src/vocabulary/net/cidr.ts';
 import fc from '../../properties.ts';
 import { createHarness } from './harness.ts';
 

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
-import { systemRandom } from '../../../events/clock.ts';
-import { createIds } from '../../../events/ids.ts';
 import { createTokens } from '../../../src/identity/tokens.ts';
+import { systemRandom } from '../../../src/vocabulary/clock.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { withBranch } from './branch.ts';
 
 t.test("its key signs no token, and its signature opens only a site's operations", async (t) => {

@@ -3,11 +3,11 @@ import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { createIds, newClientId, newEventId } from '../../../events/ids.ts';
 import { GENESIS_HASH, hashOf, signTransaction } from '../../../events/proof/chain.ts';
-import { formatHlc } from '../../../events/time/hlc.ts';
 import { PROOF_HEADER, writeProof } from '../../../src/api/auth/site-proof.ts';
 import { createUsedHops } from '../../../src/api/auth/used-hops.ts';
+import { createIds, newClientId, newEventId } from '../../../src/vocabulary/ids.ts';
+import { formatHlc } from '../../../src/vocabulary/time/hlc.ts';
 import { random } from '../local-peer.ts';
 import { withBranch } from './branch.ts';
 

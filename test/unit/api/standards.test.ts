@@ -4,9 +4,9 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { decodeJwt } from 'jose';
 import t from 'tap';
 import { request } from 'undici';
-import type { ServiceId } from '../../../events/brand.ts';
 import { OPERATIONS } from '../../../src/api/schemas/operations.ts';
 import { readSettings } from '../../../src/settings.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
 import { createHarness } from './harness.ts';
 
 const harness = createHarness(t, { trustedProxies: ['192.0.2.0/28'] });

@@ -5,11 +5,11 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import t from 'tap';
 import { Agent, request } from 'undici';
-import { systemClock } from '../../../events/clock.ts';
 import { limitConnections } from '../../../src/api/limits/connections.ts';
 import { createHeldBytes } from '../../../src/api/limits/held-bytes.ts';
 import { createPeerBodies } from '../../../src/api/limits/peer-body.ts';
 import { networkOf } from '../../../src/identity/network.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createHarness } from './harness.ts';
 

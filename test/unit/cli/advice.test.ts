@@ -4,12 +4,12 @@ import t from 'tap';
 import { foldCommand } from '../../../cli/setup/by-hand.ts';
 import { fitToAsker } from '../../../cli/text/advice.ts';
 import { stepLines } from '../../../cli/text/steps.ts';
-import { asOperator, asRoot, on, step } from '../../../events/remedy.ts';
 import { ILL } from '../../../fixtures/conditions.ts';
 import { isBehindNat } from '../../../projections/desired/site-networks.ts';
 import { ownRoleOf } from '../../../src/health/advice.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
 import { hostFacts } from '../../../src/health/host.ts';
+import { asOperator, asRoot, on, step } from '../../../src/vocabulary/remedy.ts';
 
 const MEMBERS = [
   { id: 'peer_hq', name: 'hq' },

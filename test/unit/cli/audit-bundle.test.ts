@@ -12,12 +12,12 @@ import { openRecords } from '../../../cli/audit/records.ts';
 import { reportOf } from '../../../cli/audit/report.ts';
 import { verdictOn } from '../../../cli/audit/verify-bundle.ts';
 import { writeTar } from '../../../cli/files/tar.ts';
-import { reportPage } from '../../../events/audit/report-page.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { releasedFiles } from '../../../fixtures/audit/make.ts';
 import { RELEASES } from '../../../ops/lab/release.ts';
+import { reportPage } from '../../../src/audit/report-page.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(180_000);

@@ -2,9 +2,9 @@ import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
-import { ERRORS } from '../../../events/errors.ts';
 import { verifyLicense } from '../../../src/identity/license.ts';
 import { loadTrustRoots } from '../../../src/identity/trust-roots.ts';
+import { ERRORS } from '../../../src/vocabulary/errors.ts';
 import { TOKEN } from './fake-api.ts';
 import { createHome } from './run-cli.ts';
 import {

@@ -2,10 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Outcome } from '../../../events/deviation.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createConditionWatch } from '../../../src/agent/condition-watch.ts';
 import { createRuns } from '../../../src/outcomes/runs.ts';
+import type { Outcome } from '../../../src/vocabulary/deviation.ts';
 import { createHarness } from '../api/harness.ts';
 import { FIRST_PASSES } from '../events/given-log.ts';
 import { createHome } from './run-cli.ts';

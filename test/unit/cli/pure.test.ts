@@ -11,8 +11,8 @@ import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { ago, parseDuration } from '../../../cli/parse/duration.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { millisecondsText } from '../../../cli/text/figures.ts';
-import { EXIT } from '../../../events/errors.ts';
-import { distance, nearest } from '../../../events/text/suggest.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
+import { distance, nearest } from '../../../src/vocabulary/text/suggest.ts';
 import fc from '../../properties.ts';
 import { moveTo } from './scene.ts';
 

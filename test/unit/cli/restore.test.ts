@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
 import { openLog } from '../../../events/log/log.ts';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
 import { loadOrCreatePeerKey } from '../../../src/identity/peer-key.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
 import { agentStarted, operator } from '../events/given-log.ts';
 import { createHome } from './run-cli.ts';
 

@@ -3,9 +3,9 @@ import t from 'tap';
 import { parseArguments } from '../../../cli/parse/arguments.ts';
 import { invitationFault, parseJoin } from '../../../cli/parse/invitation.ts';
 import { GROUPS } from '../../../cli/table.ts';
-import { checkNetwork } from '../../../events/net/cidr.ts';
-import { checkPorts } from '../../../events/net/route-choice.ts';
-import { itemsOf } from '../../../events/text/list.ts';
+import { checkNetwork } from '../../../src/vocabulary/net/cidr.ts';
+import { checkPorts } from '../../../src/vocabulary/net/route-choice.ts';
+import { itemsOf } from '../../../src/vocabulary/text/list.ts';
 import { createHome } from './run-cli.ts';
 
 const [A, B] = ['10.1.0.0/24', 'fd00:1::/64'];

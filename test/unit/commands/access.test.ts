@@ -1,6 +1,4 @@
 import t from 'tap';
-import { MAX_ACCESS_RULES } from '../../../events/access.ts';
-import { ruleText } from '../../../events/text/access-text.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { accessFacts } from '../../../src/api/access-facts.ts';
 import {
@@ -11,6 +9,8 @@ import {
   ruleDeleted,
 } from '../../../src/commands/access/rules.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
+import { MAX_ACCESS_RULES } from '../../../src/vocabulary/access.ts';
+import { ruleText } from '../../../src/vocabulary/text/access-text.ts';
 import { createOffices } from './offices.ts';
 
 const [PARIS, ROME] = ['10.1.0.0/24', '10.2.0.0/24'];

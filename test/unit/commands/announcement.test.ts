@@ -1,8 +1,8 @@
 import t from 'tap';
 import type { ArcticEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import { createAnnouncement, placeOf } from '../../../src/commands/announcement.ts';
 import { decideAdmitPeer, decideUpdatePeer } from '../../../src/commands/peers.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createGiven } from './given.ts';
 

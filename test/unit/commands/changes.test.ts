@@ -1,11 +1,11 @@
 /** Several changes in one transaction are the same changes one after the other, or nothing at all. */
 
 import t, { type Test } from 'tap';
-import type { ServiceId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import fc from '../../properties.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createGiven } from './given.ts';

@@ -1,8 +1,8 @@
 import { isIPv6 } from 'node:net';
 import t from 'tap';
-import { ArcticError } from '../../../events/errors.ts';
-import { isCidr, widerNetworks } from '../../../events/net/cidr.ts';
 import { interfaceCidr, networkCidr } from '../../../src/commands/cidr.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { isCidr, widerNetworks } from '../../../src/vocabulary/net/cidr.ts';
 import fc from '../../properties.ts';
 
 const refusal = (run: () => unknown): ArcticError => {

@@ -1,11 +1,11 @@
 import t from 'tap';
-import type { ServiceId } from '../../../events/brand.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { decideReplaceLicense } from '../../../src/commands/license.ts';
 import { createLicenseWatch } from '../../../src/commands/license-watch.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import { decideAddRoutes, decideUpdateRoute } from '../../../src/commands/routes.ts';
 import { decideCreateService, decideUpdateService, interfaceNameOf } from '../../../src/commands/services.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createGiven, OPERATOR } from './given.ts';
 

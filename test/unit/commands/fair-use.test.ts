@@ -1,8 +1,6 @@
 /** The rules of `--class` and `--no-standby`, and what a limited member may do with them. */
 import t from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
 import type { Views } from '../../../projections/views.ts';
 import { dryRunOf } from '../../../src/commands/dry-run.ts';
@@ -14,6 +12,8 @@ import {
   type ServiceChange,
 } from '../../../src/commands/services.ts';
 import { requiringSiteRights } from '../../../src/commands/site-rights.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { foldOf, id } from '../projections/history.ts';
 import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, Sites, viewsOfSites } from './sites.ts';
 

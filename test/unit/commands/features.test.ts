@@ -1,7 +1,7 @@
 import t from 'tap';
-import { FEATURES, type Feature, supports } from '../../../events/features.ts';
 import { requireFeature } from '../../../src/commands/features.ts';
 import { readVersion } from '../../../src/version.ts';
+import { FEATURES, type Feature, supports } from '../../../src/vocabulary/features.ts';
 
 t.test('this agent has every feature, and v1.4.0 has none', async (t) => {
   for (const feature of Object.keys(FEATURES) as Feature[]) {

@@ -1,6 +1,5 @@
 /** The checks before every change: license, membership, cluster lock, and the place and scopes of a credential. */
 import t from 'tap';
-import type { ClientId } from '../../../events/brand.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
 import {
   misplacedCredential,
@@ -10,6 +9,7 @@ import {
   revokedCredential,
 } from '../../../src/commands/gate.ts';
 import { covers, knownScopes, parseScopes, SCOPES } from '../../../src/commands/scopes.ts';
+import type { ClientId } from '../../../src/vocabulary/brand.ts';
 import { id } from '../projections/history.ts';
 import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, viewsOfSites } from './sites.ts';
 

@@ -2,11 +2,11 @@
 import { rmSync } from 'node:fs';
 import type { Test } from 'tap';
 import type { Actor, AnyNewEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
 import type { Views } from '../../../projections/views.ts';
 import { decideBootstrap } from '../../../src/commands/bootstrap.ts';
 import type { Decision, DecisionContext } from '../../../src/commands/decision.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { openLocalPeer, random } from '../local-peer.ts';
 
 const DAY = 86_400_000;

@@ -2,8 +2,6 @@
 import { deepStrictEqual } from 'node:assert/strict';
 import { BlockList } from 'node:net';
 import t from 'tap';
-import { ArcticError } from '../../../events/errors.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createHeldExecutor } from '../../../src/commands/held-executor.ts';
 import { decideUpdatePeer } from '../../../src/commands/peers.ts';
@@ -12,6 +10,8 @@ import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts'
 import { decideAddRoutes, decideDeleteRoute, decideUpdateRoute } from '../../../src/commands/routes.ts';
 import { decideCreateService, decideUpdateService } from '../../../src/commands/services.ts';
 import { transactionOn } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import fc from '../../properties.ts';
 import { OPERATOR } from './given.ts';
 import { createOffices } from './offices.ts';

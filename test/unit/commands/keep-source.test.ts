@@ -1,6 +1,5 @@
 /** Which addresses a site may show, and who may decide that. */
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
 import { decideCreateInvitation } from '../../../src/commands/invitations.ts';
 import { requiringOneOwner } from '../../../src/commands/network-owner.ts';
@@ -10,6 +9,7 @@ import { decideHandOver } from '../../../src/commands/replace.ts';
 import { decideReverseService } from '../../../src/commands/reverse.ts';
 import { decideCreateService, decideUpdateService } from '../../../src/commands/services.ts';
 import { requireOwnFacts, requiringSiteRights } from '../../../src/commands/site-rights.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { id, peer } from '../projections/history.ts';
 import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, Sites, viewsOfSites } from './sites.ts';
 

@@ -1,17 +1,17 @@
 /** Decisions on narrowed routes, and the view that an older agent has of their events. */
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import t from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { choiceText, isNarrowed } from '../../../events/net/route-choice.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { ignoredRoutes } from '../../../projections/narrowed-routes.ts';
 import type { Views } from '../../../projections/views.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
 import type { RouteSettings } from '../../../src/commands/routes.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { choiceText, isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
 import fc from '../../properties.ts';
 import { foldOf, History, id, peer } from '../projections/history.ts';
 import { OPERATOR } from './given.ts';

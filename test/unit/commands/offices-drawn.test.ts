@@ -2,10 +2,10 @@
 import { deepStrictEqual, equal } from 'node:assert/strict';
 import { BlockList } from 'node:net';
 import t from 'tap';
-import { ArcticError } from '../../../events/errors.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections } from '../../../projections/runner.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import fc from '../../properties.ts';
 import { deriveOne } from '../projections/derived.ts';
 import { MemoryLog } from '../projections/memory-log.ts';

@@ -1,7 +1,4 @@
 import t from 'tap';
-import { addressHex } from '../../../events/net/cidr.ts';
-import { isWithin } from '../../../events/net/route-choice.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { decidingRule } from '../../../projections/access/policy.ts';
 import { deriving } from '../../../projections/desired/derive.ts';
 import { configuredProtection } from '../../../projections/desired/protection.ts';
@@ -18,6 +15,9 @@ import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts'
 import { decideReverseService } from '../../../src/commands/reverse.ts';
 import { releaseEvents } from '../../../src/commands/sites/blocked.ts';
 import { decideSharedAddress } from '../../../src/commands/sites/shared-address.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
+import { isWithin } from '../../../src/vocabulary/net/route-choice.ts';
 import { OPERATOR } from './given.ts';
 import { createOffices } from './offices.ts';
 

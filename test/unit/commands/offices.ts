@@ -1,5 +1,5 @@
 /** A head office with a real log, whose branches join by invitation. `as` sends a command in the name of a limited member. */
-import { atOnce } from '../../../events/slices.ts';
+
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import { decideAdmitOnTerms } from '../../../src/commands/admission-terms.ts';
 import { decideChanges } from '../../../src/commands/changes.ts';
@@ -11,6 +11,7 @@ import {
 import { joinSite } from '../../../src/commands/sites/join.ts';
 import { relink } from '../../../src/commands/sites/links.ts';
 import { transactionOn } from '../../../src/commands/staged-views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { newIdentity } from '../local-peer.ts';
 import { createGiven, OPERATOR } from './given.ts';
 

@@ -1,6 +1,4 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { createIds } from '../../../events/ids.ts';
 import {
   decideAdmitPeer,
   decideInvitePeer,
@@ -10,6 +8,8 @@ import {
   type PeerCandidate,
 } from '../../../src/commands/peers.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { newIdentity, random, TestClock } from '../local-peer.ts';
 import { given, id, peer } from '../projections/history.ts';
 import { createGiven } from './given.ts';

@@ -1,6 +1,5 @@
 /** The decisions that limit, raise and admit a member. */
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { MOST_UNDONE } from '../../../events/catalogue/role.ts';
 import { LIMITED_EVENTS } from '../../../events/roles/standing.ts';
 import {
@@ -10,6 +9,7 @@ import {
 } from '../../../src/commands/admission-terms.ts';
 import { requirePeer } from '../../../src/commands/peers.ts';
 import { type RoleCommand, refuseLastFull, roleEvents } from '../../../src/commands/roles.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { id, peer } from '../projections/history.ts';
 import { ALLOWED, AT_HQ, answerTo, HQ, REACH, SECOND, SHOP, type Sites, viewsOfSites } from './sites.ts';
 

@@ -3,8 +3,8 @@ import t from 'tap';
 import type { EventType } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { LIMITED_EVENTS } from '../../../events/roles/standing.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { requireOwnFacts, requiringSiteRights } from '../../../src/commands/site-rights.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { ALLOWED, answerTo, HQ, SECOND, SHOP, viewsOfSites } from './sites.ts';
 

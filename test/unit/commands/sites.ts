@@ -1,9 +1,10 @@
 /** The views of a closed cluster, folded without a log: two full members, and a limited shop. */
-import type { PeerId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { createIds } from '../../../events/ids.ts';
+
 import { settled } from '../../../projections/history/replay.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { random, START, TestClock } from '../local-peer.ts';
 import { foldOf, History, id, peer } from '../projections/history.ts';
 

@@ -1,6 +1,6 @@
 /** Access rules in cluster.yaml. */
 import t from 'tap';
-import { ruleText } from '../../../events/text/access-text.ts';
+import { ruleText } from '../../../src/vocabulary/text/access-text.ts';
 import { matchSnapshot } from '../../snapshot.ts';
 import { createTranscript } from '../../transcript.ts';
 import { cluster } from './played-cluster.ts';

@@ -8,7 +8,7 @@ import {
   routeKey,
   type ServiceSpec,
 } from '../../../cli/compose/spec.ts';
-import type { Cidr } from '../../../events/brand.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 
 /** What NameField allows: anything printable, also what YAML, variables and shells read as something else. */

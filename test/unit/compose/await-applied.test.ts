@@ -1,6 +1,6 @@
 import t from 'tap';
 import { awaitApplied } from '../../../cli/compose/await-applied.ts';
-import { systemClock } from '../../../events/clock.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 
 const event = (id: string, stream: string, correlation_id: string) => ({ id, stream, correlation_id });
 const PAGES = [

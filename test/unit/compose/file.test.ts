@@ -9,9 +9,9 @@ import { interpolate, literal, parseEnvFile } from '../../../cli/compose/interpo
 import { InvalidFile, readSpec } from '../../../cli/compose/load.ts';
 import { template } from '../../../cli/compose/template.ts';
 import { Failure } from '../../../cli/failure.ts';
-import { EXIT } from '../../../events/errors.ts';
 import { ClusterFile, clusterSchema } from '../../../ops/schema/cluster.ts';
 import { SCHEMA_FILE } from '../../../ops/schema/generate.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
 import fc from '../../properties.ts';
 import { anySpec } from './arbitrary.ts';
 

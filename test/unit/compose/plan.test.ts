@@ -9,7 +9,7 @@ import { type ClusterSpec, routeKey } from '../../../cli/compose/spec.ts';
 import { type ChangeStep, type Step, stepsOf, transactionsOf } from '../../../cli/compose/steps.ts';
 import { Failure } from '../../../cli/failure.ts';
 import { createStyle } from '../../../cli/output/style.ts';
-import type { Cidr } from '../../../events/brand.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
 import { anySpec, stateOf, twoSpecs } from './arbitrary.ts';

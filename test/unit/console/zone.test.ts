@@ -1,6 +1,6 @@
 import t from 'tap';
-import { momentOf } from '../../../events/time/moment.ts';
 import { zoneOf } from '../../../src/console/zone.ts';
+import { momentOf } from '../../../src/vocabulary/time/moment.ts';
 import fc from '../../properties.ts';
 
 const local = zoneOf('local');

@@ -1,9 +1,9 @@
 import t from 'tap';
 import { normaliseUrl } from '../../../cli/client/target.ts';
 import { parseJoin } from '../../../cli/parse/invitation.ts';
-import { formatAddress, parseAddress, splitAddress } from '../../../events/net/address.ts';
 import { decideInvitePeer, decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { readSettings } from '../../../src/settings.ts';
+import { formatAddress, parseAddress, splitAddress } from '../../../src/vocabulary/net/address.ts';
 import { createGiven } from '../commands/given.ts';
 
 t.test('names and both address families are accepted', async (t) => {

@@ -1,8 +1,8 @@
 import t from 'tap';
-import { CSV_COLUMNS, createCsvRows } from '../../../events/audit/csv.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { CSV_COLUMNS, createCsvRows } from '../../../src/audit/csv.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
 import { base64, exported, FILTERS, givenLog, verified } from './audit-lab.ts';

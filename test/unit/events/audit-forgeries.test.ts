@@ -1,11 +1,11 @@
 /** One forgery for each check of `audit verify`. The forger links the lines again, so only that check can find it. */
 import t from 'tap';
-import { closeLine, eventCore, FIRST_LINK } from '../../../events/audit/format.ts';
-import { createAuditVerifier, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../../events/audit/verify.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
 import { hashPreimage } from '../../../events/proof/chain.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { closeLine, eventCore, FIRST_LINK } from '../../../src/audit/format.ts';
+import { createAuditVerifier, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../../src/audit/verify.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { given, peer } from '../projections/history.ts';
 import { base64, exported, relinked, verified } from './audit-lab.ts';
 import { agentStarted, keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';

@@ -1,9 +1,9 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Forks, Log } from '../../../events/log/contract.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { replay } from '../../../projections/history/replay.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';

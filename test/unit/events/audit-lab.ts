@@ -1,11 +1,12 @@
 /** A log worth exporting, its export, what verification says of it, and what a forger can do without a key. */
-import { exportAudit } from '../../../events/audit/export.ts';
-import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../../../events/audit/format.ts';
-import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
+
 import type { Log } from '../../../events/log/contract.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { createChanges } from '../../../projections/history/change.ts';
+import { exportAudit } from '../../../src/audit/export.ts';
+import { type AuditFilter, closeLine, FIRST_LINK, linkOf, splitLink } from '../../../src/audit/format.ts';
+import { type AuditReport, createAuditVerifier } from '../../../src/audit/verify.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import {
   agentStarted,
   keyOf,

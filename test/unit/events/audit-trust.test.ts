@@ -1,16 +1,16 @@
 /** The keys and witnesses that `audit verify` believes, and the losses that concern a period. */
 import t from 'tap';
-import type { EventBody, HeaderLine } from '../../../events/audit/format.ts';
-import { createAuditKeys } from '../../../events/audit/keys.ts';
-import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../../events/audit/wholeness.ts';
-import { createWitnessCheck, type Testimony } from '../../../events/audit/witnesses.ts';
-import type { PeerId } from '../../../events/brand.ts';
 import { witnessName } from '../../../events/proof/checkpoint.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { formatLocalCheckpoint, localLogName } from '../../../events/proof/local-checkpoint.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { cosign, formatNote, signNote } from '../../../events/proof/signed-note.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
+import type { EventBody, HeaderLine } from '../../../src/audit/format.ts';
+import { createAuditKeys } from '../../../src/audit/keys.ts';
+import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../../src/audit/wholeness.ts';
+import { createWitnessCheck, type Testimony } from '../../../src/audit/witnesses.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import { hlcAt, peer } from '../projections/history.ts';
 import { base64 } from './audit-lab.ts';
 import { keyOf, seedOf } from './given-log.ts';

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import t from 'tap';
 import { readLines } from '../../../cli/files/line-reader.ts';
-import { closeLine, eventCore, FIRST_LINK, splitLink } from '../../../events/audit/format.ts';
-import { type AuditReport, createAuditVerifier } from '../../../events/audit/verify.ts';
 import { canonicalJson, eventPreimage } from '../../../events/proof/canonical.ts';
 import { hashPreimage } from '../../../events/proof/chain.ts';
 import { createChanges } from '../../../projections/history/change.ts';
+import { closeLine, eventCore, FIRST_LINK, splitLink } from '../../../src/audit/format.ts';
+import { type AuditReport, createAuditVerifier } from '../../../src/audit/verify.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
 import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';

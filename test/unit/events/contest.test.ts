@@ -1,10 +1,10 @@
 import t from 'tap';
-import type { EventId, Hlc } from '../../../events/brand.ts';
 import type { Claim } from '../../../events/roles/claims.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
 import { decideClaims } from '../../../events/roles/contest.ts';
 import { LIMITED_EVENTS, standingOf } from '../../../events/roles/standing.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
+import type { EventId, Hlc } from '../../../src/vocabulary/brand.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { newIdentity } from '../local-peer.ts';
 import { decideAsReleased } from './released-contest.ts';

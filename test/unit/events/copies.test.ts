@@ -3,19 +3,19 @@ import { createHash } from 'node:crypto';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { compareWithCopy } from '../../../events/audit/comparison.ts';
-import { createCopies, MAX_VERSIONS } from '../../../events/audit/copies.ts';
-import { readCopyFile, writeCopyFile } from '../../../events/audit/copy-file.ts';
-import { buildCopyLog } from '../../../events/audit/copy-log.ts';
-import { provenTime } from '../../../events/audit/held-times.ts';
 import { backUpLog } from '../../../events/log/backup.ts';
 import { RECORD_END } from '../../../events/log/contract.ts';
 import { readerOn } from '../../../events/log/log.ts';
 import { writeRewound } from '../../../events/log/rewind.ts';
 import { openScratchDatabase } from '../../../events/log/schema.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { formatHlc } from '../../../events/time/hlc.ts';
+import { compareWithCopy } from '../../../src/audit/comparison.ts';
+import { createCopies, MAX_VERSIONS } from '../../../src/audit/copies.ts';
+import { readCopyFile, writeCopyFile } from '../../../src/audit/copy-file.ts';
+import { buildCopyLog } from '../../../src/audit/copy-log.ts';
+import { provenTime } from '../../../src/audit/held-times.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { formatHlc } from '../../../src/vocabulary/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
 import {
   agentStarted,

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { EventType } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createGate, isChecked } from '../../../events/gate/gate.ts';
@@ -8,7 +7,8 @@ import { faultOf } from '../../../events/gate/readable.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { claimOf } from '../../../events/roles/claims.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { newIdentity } from '../local-peer.ts';
 import { History, hlcAt, peer } from '../projections/history.ts';
 import { base64 } from './audit-lab.ts';

@@ -1,13 +1,13 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { PeerId } from '../../../events/brand.ts';
-import type { Clock, Random } from '../../../events/clock.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { AppendContext, Log } from '../../../events/log/contract.ts';
 import { type LogDeps, openLog } from '../../../events/log/log.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import type { Scope } from '../../../events/proof/verify.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import type { Clock, Random } from '../../../src/vocabulary/clock.ts';
 
 /** What the tests of the log share: a directory that goes away, a clock that is set by hand, repeatable randomness. */
 interface Teardown {

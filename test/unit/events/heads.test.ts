@@ -5,7 +5,7 @@ import Database from 'better-sqlite3';
 import t from 'tap';
 import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import {
   agentStarted,
   keyOf,

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { Hlc } from '../../../events/brand.ts';
-import { createIds, isPeerId, newEventId } from '../../../events/ids.ts';
+import type { Hlc } from '../../../src/vocabulary/brand.ts';
+import { createIds, isPeerId, newEventId } from '../../../src/vocabulary/ids.ts';
 import {
   createHlc,
   createHostClocks,
@@ -11,7 +11,7 @@ import {
   parseHlc,
   timeOf,
   ZERO_HLC,
-} from '../../../events/time/hlc.ts';
+} from '../../../src/vocabulary/time/hlc.ts';
 import fc from '../../properties.ts';
 import { seededRandom, setClock } from './given-log.ts';
 

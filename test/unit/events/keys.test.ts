@@ -7,7 +7,7 @@ import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { formatHlc } from '../../../events/time/hlc.ts';
+import { formatHlc } from '../../../src/vocabulary/time/hlc.ts';
 import {
   agentStarted,
   agentStopped,

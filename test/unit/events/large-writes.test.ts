@@ -1,11 +1,11 @@
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { systemClock } from '../../../events/clock.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { calling, nextSlice, type Work } from '../../../events/slices.ts';
 import { createProjections } from '../../../projections/runner.ts';
+import { calling, nextSlice, type Work } from '../../../src/scheduling/slices.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import {
   agentStarted,
   keyOf,

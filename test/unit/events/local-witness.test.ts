@@ -4,7 +4,6 @@
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import t from 'tap';
-import { closeLine, linkOf, sealMessage, splitLink } from '../../../events/audit/format.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { lossesIn } from '../../../events/log/lost-events.ts';
 import { isConsistent, proveConsistency } from '../../../events/proof/consistency.ts';
@@ -12,7 +11,8 @@ import { createSigner } from '../../../events/proof/ed25519.ts';
 import { cosignedKey, heldKey } from '../../../events/proof/local-checkpoint.ts';
 import { EMPTY_FRONTIER, extend, rootOf } from '../../../events/proof/merkle.ts';
 import { createWitness } from '../../../events/proof/witness.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
+import { closeLine, linkOf, sealMessage, splitLink } from '../../../src/audit/format.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
 import { createHome } from '../cli/run-cli.ts';
 import { id } from '../projections/history.ts';

@@ -3,12 +3,12 @@ import { chmodSync, copyFileSync, rmSync, statSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import type { EventId, PeerId, Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { logError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
+import type { EventId, PeerId, Position } from '../../../src/vocabulary/brand.ts';
 import {
   agentStarted,
   agentStopped,

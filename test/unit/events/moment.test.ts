@@ -1,5 +1,5 @@
 import t from 'tap';
-import { momentOf, momentText, spanOf } from '../../../events/time/moment.ts';
+import { momentOf, momentText, spanOf } from '../../../src/vocabulary/time/moment.ts';
 import fc from '../../properties.ts';
 
 const NOW = Date.parse('2026-03-01T09:00:00Z');

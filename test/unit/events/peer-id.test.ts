@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { isPeerId } from '../../../events/ids.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { mayBeKeyOf, peerIdOf } from '../../../events/proof/peer-id.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { isPeerId } from '../../../src/vocabulary/ids.ts';
 
 const keyOf = (n: number): Uint8Array => createSigner(new Uint8Array(32).fill(n)).publicKey;
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

@@ -6,12 +6,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import type { EventId, Position } from '../../../events/brand.ts';
 import { type Log, RECORD_END, type ReadFilter } from '../../../events/log/contract.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { ZERO_HLC } from '../../../events/time/hlc.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { EventId, Position } from '../../../src/vocabulary/brand.ts';
+import { ZERO_HLC } from '../../../src/vocabulary/time/hlc.ts';
 import {
   agentStarted,
   keyOf,

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import t from 'tap';
-import type { Hlc, PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { hashOf, signTransaction } from '../../../events/proof/chain.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { formatHlc } from '../../../events/time/hlc.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Hlc, PeerId } from '../../../src/vocabulary/brand.ts';
+import { formatHlc } from '../../../src/vocabulary/time/hlc.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
 import {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { recurring } from '../../../events/recurring.ts';
+import { recurring } from '../../../src/scheduling/recurring.ts';
 import { createVirtualClock } from '../engines/tproxy/virtual-clock.ts';
 
 t.test('looks come one interval apart, between start and stop', async (t) => {

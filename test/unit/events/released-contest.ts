@@ -1,7 +1,8 @@
 /** The contest of claims as version 1.7.0 decides it. Members of all versions must agree on which events count. */
-import type { PeerId } from '../../../events/brand.ts';
+
 import { type Claim, type Fork, isConsented, type Limit, type Raise } from '../../../events/roles/claims.ts';
 import type { Outcome } from '../../../events/roles/contest.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 
 type Contestant = Fork | Limit | Raise;
 

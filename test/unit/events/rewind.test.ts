@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import t from 'tap';
-import { systemRandom } from '../../../events/clock.ts';
 import { writeRewound } from '../../../events/log/rewind.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { systemRandom } from '../../../src/vocabulary/clock.ts';
 import {
   agentStarted,
   keyOf,

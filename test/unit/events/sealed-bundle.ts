@@ -2,6 +2,8 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { packBundle, writePart } from '../../../cli/audit/archive.ts';
+import { createSigner } from '../../../events/proof/ed25519.ts';
+import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import {
   bundleMessage,
   FILES,
@@ -9,9 +11,7 @@ import {
   jsonFile,
   sealFile,
   sumsFile,
-} from '../../../events/audit/bundle.ts';
-import { createSigner } from '../../../events/proof/ed25519.ts';
-import { peerIdOf } from '../../../events/proof/peer-id.ts';
+} from '../../../src/audit/bundle.ts';
 import { base64 } from './audit-lab.ts';
 import { keyOf, seedOf } from './given-log.ts';
 

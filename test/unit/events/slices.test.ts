@@ -1,5 +1,5 @@
 import t from 'tap';
-import { atOnce, inSlices } from '../../../events/slices.ts';
+import { atOnce, inSlices } from '../../../src/scheduling/slices.ts';
 
 const outlastSlice = () => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6);
 

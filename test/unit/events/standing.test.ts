@@ -1,6 +1,5 @@
 /** Whose events count, for small sets of claims. */
 import t from 'tap';
-import type { EventId, PeerId } from '../../../events/brand.ts';
 import type { Claim } from '../../../events/roles/claims.ts';
 import {
   cutOf,
@@ -10,6 +9,7 @@ import {
   meaningOf,
   standingOf,
 } from '../../../events/roles/standing.ts';
+import type { EventId, PeerId } from '../../../src/vocabulary/brand.ts';
 import { hlcAt, peer } from '../projections/history.ts';
 
 const [A, B, C, D] = [peer(1), peer(2), peer(3), peer(4)];

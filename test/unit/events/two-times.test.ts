@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { StoredEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { lateLines } from '../../../events/text/late-text.ts';
 import { tellLate } from '../../../events/time/late-changes.ts';
 import { lateAcross, lateIn, pagesOf, type Run, timesOf } from '../../../events/time/two-times.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { lateLines } from '../../../src/vocabulary/text/late-text.ts';
 import {
   agentStarted,
   keyOf,

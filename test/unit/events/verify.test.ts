@@ -6,7 +6,7 @@ import { LogError } from '../../../events/log/errors.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { linkFault } from '../../../events/proof/chain.ts';
 import { startChecksPages, verifyLog } from '../../../events/proof/verify.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { exactly } from '../../patterns.ts';
 import {
   agentStarted,

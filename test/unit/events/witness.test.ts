@@ -12,7 +12,7 @@ import { decodeFrontier, EMPTY_FRONTIER, extend, rootOf } from '../../../events/
 import { formatNote, parseNote, signNote } from '../../../events/proof/signed-note.ts';
 import { verifyLog } from '../../../events/proof/verify.ts';
 import { createWitness } from '../../../events/proof/witness.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import {
   agentStarted,
   keyOf,

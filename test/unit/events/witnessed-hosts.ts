@@ -1,18 +1,18 @@
 /** Hosts with real logs that witness each other's local events, over a network that answers at once. */
 import { join } from 'node:path';
-import { exportAudit } from '../../../events/audit/export.ts';
-import type { AuditFilter } from '../../../events/audit/format.ts';
-import { judgeWitnesses, lossFaults } from '../../../events/audit/wholeness.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import { createWitness } from '../../../events/proof/witness.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { createChanges } from '../../../projections/history/change.ts';
+import { exportAudit } from '../../../src/audit/export.ts';
+import type { AuditFilter } from '../../../src/audit/format.ts';
+import { judgeWitnesses, lossFaults } from '../../../src/audit/wholeness.ts';
 import type { MachineDeps } from '../../../src/gossip/machine/core.ts';
 import { createLink } from '../../../src/gossip/machine/links.ts';
 import { createLocalWitnessing } from '../../../src/gossip/machine/local-witness.ts';
 import type { Reply } from '../../../src/gossip/messages.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { base64, verified } from './audit-lab.ts';
 import {
   keyOf,

@@ -1,8 +1,5 @@
 /** Every way into a cluster carries the role, in the transaction of the admission. */
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { createIds } from '../../../events/ids.ts';
-import { atOnce } from '../../../events/slices.ts';
 import type { Views } from '../../../projections/views.ts';
 import { requireTerms, type TermsCommand } from '../../../src/commands/admission-terms.ts';
 import type { Decision, DecisionContext } from '../../../src/commands/decision.ts';
@@ -12,6 +9,9 @@ import { decideReplacePeer } from '../../../src/commands/replace.ts';
 import { decideCreateService } from '../../../src/commands/services.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
 
 const REACH = ['10.2.0.0/16'];

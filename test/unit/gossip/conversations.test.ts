@@ -1,6 +1,5 @@
 /** What agents of each protocol version said to each other, byte for byte, is understood and answered by the present code. */
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import { createHost } from '../../../fixtures/conversations/host.ts';
 import {
   conversationFiles,
@@ -15,6 +14,7 @@ import { admit, candidateOf } from '../../../src/gossip/machine/join.ts';
 import { HANDSHAKE_PATH, readReply, readRequest } from '../../../src/gossip/messages.ts';
 import { PROTOCOL, PROTOCOLS } from '../../../src/gossip/parameters.ts';
 import { open, sealedHeader } from '../../../src/gossip/seal.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text, 'base64');
 /** A reply without what depends on how this build folds and numbers its log. */

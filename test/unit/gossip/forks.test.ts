@@ -1,7 +1,7 @@
 import t from 'tap';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import { transactionMessage } from '../../../events/proof/chain.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';

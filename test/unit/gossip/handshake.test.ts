@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import type { CustomerId, LicenseId } from '../../../events/brand.ts';
-import { ArcticError } from '../../../events/errors.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { CustomerId, LicenseId } from '../../../src/vocabulary/brand.ts';
+import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { FORGED_SIGNATURE, type Node, SYSTEM_CONTEXT, testLicense, World } from '../../simulation/world.ts';
 
 /** Two bootstrapped hosts of one customer that do not know each other. */

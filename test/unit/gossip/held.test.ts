@@ -8,8 +8,6 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { Agent, request } from 'undici';
-import type { PeerId } from '../../../events/brand.ts';
-import { systemClock as clock } from '../../../events/clock.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import type { Views } from '../../../projections/views.ts';
 import { sharePort } from '../../../src/api/http/shared-port.ts';
@@ -22,6 +20,8 @@ import { MOST_HELD, SPARES } from '../../../src/gossip/parameters.ts';
 import { seal } from '../../../src/gossip/seal.ts';
 import { createSessions, newSession } from '../../../src/gossip/sessions.ts';
 import { derivePairKeys } from '../../../src/identity/key-schedule.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { systemClock as clock } from '../../../src/vocabulary/clock.ts';
 
 const pem = (name: string) => readFileSync(new URL(`../api/tls/${name}`, import.meta.url));
 const tls = { cert: pem('renewed.crt'), key: pem('renewed.key') };

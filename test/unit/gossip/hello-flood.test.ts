@@ -1,7 +1,5 @@
 /** Anybody can send a hello, and each is remembered until its confirmation: a flood of them must not keep honest hosts out. */
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { atOnce } from '../../../events/slices.ts';
 import type { PendingHandshake } from '../../../src/gossip/machine/handshake.ts';
 import { createPendingHandshakes } from '../../../src/gossip/machine/pending.ts';
 import { HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
@@ -10,6 +8,8 @@ import {
   HANDSHAKES_PENDING_MAX,
   HANDSHAKES_PENDING_PER_NETWORK,
 } from '../../../src/gossip/parameters.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { World } from '../../simulation/world.ts';
 
 t.test('an honest host joins during a flood of hellos', async (t) => {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import { GOSSIP_PATH, HANDSHAKE_PATH } from '../../../src/gossip/messages.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import fc from '../../properties.ts';
 import { World } from '../../simulation/world.ts';
 

@@ -5,9 +5,6 @@ import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { type Random, systemClock } from '../../../events/clock.ts';
-import { createIds, newClusterId } from '../../../events/ids.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { openLog } from '../../../events/log/log.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
@@ -21,6 +18,9 @@ import {
   type License,
   verifyLicense,
 } from '../../../src/identity/license.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { type Random, systemClock } from '../../../src/vocabulary/clock.ts';
+import { createIds, newClusterId } from '../../../src/vocabulary/ids.ts';
 
 const random: Random = { bytes: (count) => new Uint8Array(randomBytes(count)), fraction: Math.random };
 const ids = createIds({ clock: systemClock, random });

@@ -1,6 +1,5 @@
 import t from 'tap';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { createIds } from '../../../events/ids.ts';
 import { samplesFor } from '../../../fixtures/histories/samples.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { Views } from '../../../projections/views.ts';
@@ -17,6 +16,7 @@ import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { LAST_WAIT, PULL_EVENTS, REFUSALS_A_MINUTE } from '../../../src/gossip/parameters.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
 import { hashSecret } from '../../../src/identity/secrets.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';
 
 const isClosed = (views: Views): boolean => views.admission().closures.length > 0;

@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { createSigner } from '../../../events/proof/ed25519.ts';
 import {
   type HandshakeAnswer,
@@ -10,6 +9,7 @@ import {
   verifyTranscript,
 } from '../../../src/identity/handshake-keys.ts';
 import { createEphemeral, derivePairKeys } from '../../../src/identity/key-schedule.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');

@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { Known } from '../../../src/gossip/machine/known.ts';
 import { TipTable } from '../../../src/gossip/machine/tips.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 
 const origin = fc.nat(40).map((number) => `peer_${number}` as PeerId);

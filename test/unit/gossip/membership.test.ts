@@ -1,9 +1,9 @@
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
-import { timeOf, ZERO_HLC } from '../../../events/time/hlc.ts';
 import { createTimeWatch } from '../../../src/agent/time-watch.ts';
 import { GOSSIP_PATH } from '../../../src/gossip/messages.ts';
 import { SKEW_LIMIT } from '../../../src/gossip/parameters.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { timeOf, ZERO_HLC } from '../../../src/vocabulary/time/hlc.ts';
 import { World } from '../../simulation/world.ts';
 
 const HOUR = 3_600_000;

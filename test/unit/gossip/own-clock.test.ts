@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { clockHoldReason } from '../../../src/gossip/machine/own-clock.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 
 const NAMES = ['paris', 'rome', 'oslo', 'bonn', 'kyiv'];
 const views = {

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { createHistoryMark } from '../../../src/gossip/history-mark.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
 const cluster = (count: number, seed = 1) => {

@@ -1,9 +1,9 @@
 /** Whether the ports of the data planes are open is found at the join, said exactly, and tried again. */
 import t, { type Test } from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import type { DataPort } from '../../../events/net/data-ports.ts';
 import type { DataPlane } from '../../../src/engines/reach/contract.ts';
 import { portsReason } from '../../../src/health/closed-ports.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import type { DataPort } from '../../../src/vocabulary/net/data-ports.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
 const CARRIER: DataPort = { protocol: 'tcp', port: 61_000 };

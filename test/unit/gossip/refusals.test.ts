@@ -1,7 +1,7 @@
 /** A refused handshake means the same from an agent that sends a code and from one that sends only a sentence. */
 import t from 'tap';
-import { readPeerReason } from '../../../events/reasons/older.ts';
 import { FAILURES, remoteFailure, statusOf } from '../../../src/gossip/failures.ts';
+import { readPeerReason } from '../../../src/vocabulary/reasons/older.ts';
 
 t.test('the code decides, however the refusal is worded', async (t) => {
   for (const failure of Object.values(FAILURES)) {

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { type Node, World } from '../../simulation/world.ts';
 
 t.setTimeout(300_000);

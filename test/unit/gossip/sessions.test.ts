@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { RETIRE_AFTER } from '../../../src/gossip/parameters.ts';
 import { createSessions, newSession, type Session } from '../../../src/gossip/sessions.ts';
 import { derivePairKeys } from '../../../src/identity/key-schedule.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 
 const LOCAL = 'peer_01JD0000000000000000000001' as PeerId;
 const PEER = 'peer_01JD0000000000000000000002' as PeerId;

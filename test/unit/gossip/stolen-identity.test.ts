@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent, AnyNewEvent } from '../../../events/envelope.ts';
 import { createSigner, type Signer } from '../../../events/proof/ed25519.ts';
-import { atOnce } from '../../../events/slices.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Position } from '../../../src/vocabulary/brand.ts';
 import { createMemoryLog } from '../../simulation/memory-log.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { type Node, SYSTEM_CONTEXT, World } from '../../simulation/world.ts';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { LicenseId } from '../../../events/brand.ts';
+import type { LicenseId } from '../../../src/vocabulary/brand.ts';
 import { FORGED_SIGNATURE, testLicense, World } from '../../simulation/world.ts';
 
 const HOUR = 3_600_000;

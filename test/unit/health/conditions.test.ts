@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { problemOf } from '../../../events/problems.ts';
 import { agent, ILL, license, NOW, PEER, peer, UPLINK, WELL } from '../../../fixtures/conditions.ts';
 import { FAILURES, transportFailure } from '../../../src/gossip/failures.ts';
 import { evaluate, readiness } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
+import { problemOf } from '../../../src/vocabulary/problems.ts';
 
 t.test('a host on which all is well has no finding, and every condition was judged', async (t) => {
   const { findings, judged } = evaluate(WELL);

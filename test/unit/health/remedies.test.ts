@@ -4,12 +4,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import t from 'tap';
 import { flagsOf, namesOf, parseArguments } from '../../../cli/parse/arguments.ts';
 import { GROUPS } from '../../../cli/table.ts';
-import { remedyText, stepsOf } from '../../../events/remedy.ts';
 import { examplesOf, PEER, peer, WELL } from '../../../fixtures/conditions.ts';
 import { retiredWordsIn } from '../../../ops/docs/retired-words.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
+import { remedyText, stepsOf } from '../../../src/vocabulary/remedy.ts';
 
 const findingsOn = (host: Partial<Facts>) =>
   CONDITIONS.flatMap((condition) =>

@@ -12,12 +12,12 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { systemClock as clock } from '../../../events/clock.ts';
 import { publicKeyObject, verify } from '../../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { loadOrCreatePeerKey, readPeerKey, retirePeerKey } from '../../../src/identity/peer-key.ts';
 import { createRecoveryToken } from '../../../src/identity/recovery-token.ts';
 import { createSecret, hashSecret, secretMatches } from '../../../src/identity/secrets.ts';
+import { systemClock as clock } from '../../../src/vocabulary/clock.ts';
 import { random } from '../local-peer.ts';
 
 const deps = { random };

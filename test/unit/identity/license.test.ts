@@ -2,8 +2,6 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { type Clock, systemClock } from '../../../events/clock.ts';
-import { createIds } from '../../../events/ids.ts';
 import {
   createLicenseRoot,
   formatRootKey,
@@ -14,6 +12,8 @@ import {
   verifyLicense,
 } from '../../../src/identity/license.ts';
 import { formatPublicRoot, loadTrustRoots, parsePublicRoot } from '../../../src/identity/trust-roots.ts';
+import { type Clock, systemClock } from '../../../src/vocabulary/clock.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
 import { random } from '../local-peer.ts';
 
 const FIXTURES = join(import.meta.dirname, '../../../fixtures/licenses');

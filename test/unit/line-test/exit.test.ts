@@ -4,7 +4,6 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { pino } from 'pino';
 import t, { type Test } from 'tap';
-import { type Clock, systemClock, systemRandom } from '../../../events/clock.ts';
 import { testLimitMs, transferLimitMs } from '../../../events/line-test.ts';
 import type { CarrierSession } from '../../../src/engines/tproxy/contract.ts';
 import { type Channel, createChannel } from '../../../src/line-test/channel.ts';
@@ -12,6 +11,7 @@ import type { Host } from '../../../src/line-test/host.ts';
 import { greetExit, PLAIN_TARGET } from '../../../src/line-test/plain.ts';
 import { createLineTester } from '../../../src/line-test/tester.ts';
 import { loadAddon } from '../../../src/native/addon.ts';
+import { type Clock, systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
 
 const sessionOf = (peerId: string, byte: number): CarrierSession => ({
   sessionId: Buffer.alloc(16, byte).toString('hex'),

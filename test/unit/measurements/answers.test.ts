@@ -1,8 +1,8 @@
 /** Plots, days and the line in the answers about measured traffic. */
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import { NO_FLOWS, NO_STATS } from '../../../src/engines/tproxy/contract.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../src/measurements/interval.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { direction } from '../engines/line/direction.ts';
 import { ALWAYS, createHost, download, NOTHING, START } from './host.ts';
 

@@ -3,11 +3,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Test } from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import { NO_STATS } from '../../../src/engines/tproxy/contract.ts';
 import type { Counted, Period, UsageQuery } from '../../../src/measurements/contract.ts';
 import { createMeasurements } from '../../../src/measurements/measurements.ts';
 import type { End, RelayStats } from '../../../src/measurements/reading.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 
 export const START = Date.parse('2026-03-01T00:00:00Z');
 export const NOTHING: Counted = { services: [], clients: [], lines: [] };

@@ -1,6 +1,5 @@
 /** Which counts of the kernel become a deviation. */
 import t from 'tap';
-import type { Suspect } from '../../../events/deviation.ts';
 import { NO_FLOWS } from '../../../src/engines/tproxy/contract.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { createCountedOutcomes } from '../../../src/outcomes/counted.ts';
@@ -8,6 +7,7 @@ import { createDropReader, refuserOf } from '../../../src/outcomes/dropped.ts';
 import { createFailedOutcomes } from '../../../src/outcomes/failed.ts';
 import { createRecovery } from '../../../src/outcomes/recovery.ts';
 import { createRuns } from '../../../src/outcomes/runs.ts';
+import type { Suspect } from '../../../src/vocabulary/deviation.ts';
 import { desiredOf } from '../../kernel/reconcilers/lab.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 

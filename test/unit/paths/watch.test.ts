@@ -1,16 +1,16 @@
 /** The watch of the paths on a played line. The witness is the schedule of its outages. */
 
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { pathNumber, uplinksOf } from '../../../events/net/uplinks.ts';
-import { type UplinkFault, uplinkFault } from '../../../events/reasons/uplink.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import { isFailing, type Phase } from '../../../src/engines/contract.ts';
 import { createUplinkShares } from '../../../src/measurements/counts/uplinks.ts';
 import type { Report, Visit } from '../../../src/paths/contract.ts';
 import { createPathWatch } from '../../../src/paths/watch.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { pathNumber, uplinksOf } from '../../../src/vocabulary/net/uplinks.ts';
+import { type UplinkFault, uplinkFault } from '../../../src/vocabulary/reasons/uplink.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 

@@ -1,12 +1,12 @@
 /** Draws changes of rules, networks and the layout, and compares the effect, `which` and `history` with a model of a few lines. */
 import t from 'tap';
-import { isWithin, portRanges } from '../../../events/net/route-choice.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { lookUpAccess } from '../../../projections/access/lookup.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
 import { routingOf } from '../../../projections/effect/routing.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
 import { decideAddRule, decideDeleteRule } from '../../../src/commands/access/rules.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { isWithin, portRanges } from '../../../src/vocabulary/net/route-choice.ts';
 import fc from '../../properties.ts';
 import { seeds } from '../../seeds.ts';
 import { createOffices } from '../commands/offices.ts';

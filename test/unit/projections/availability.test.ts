@@ -1,7 +1,7 @@
 import t from 'tap';
-import { percentText } from '../../../events/audit/report-opening.ts';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { availabilityOf, statesIn } from '../../../projections/history/availability.ts';
+import { percentText } from '../../../src/audit/report-opening.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 
 const LIFE = { from: 0, until: 100 };
 const gateway = (peer_id: string, from = 0, until = 100) => ({ peer_id, from, until });

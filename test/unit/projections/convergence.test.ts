@@ -1,8 +1,8 @@
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { stateOf } from '../../../projections/history/replay.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import fc from '../../properties.ts';
 import { foldOf, History, id, peer, serviceSettings } from './history.ts';
 

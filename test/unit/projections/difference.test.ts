@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
 import { checkForm } from '../../../events/gate/gate.ts';
 import type { LogReader } from '../../../events/log/contract.ts';
 import { createChanges } from '../../../projections/history/change.ts';
@@ -13,6 +12,7 @@ import {
   undoings,
 } from '../../../projections/history/drift-history.ts';
 import { DESIRED_NAMES } from '../../../projections/projection-names.ts';
+import type { PeerId, Position, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import { deriveOne, desiredDigest } from './derived.ts';
 import { foldOf, History, id, peer } from './history.ts';

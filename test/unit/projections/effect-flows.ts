@@ -1,6 +1,6 @@
 /** Reads an effect as its user would: by the networks, ports and exceptions that it names. */
-import type { Effect, FateChange, Flows } from '../../../events/effect.ts';
-import { isWithin, portRanges } from '../../../events/net/route-choice.ts';
+import type { Effect, FateChange, Flows } from '../../../src/vocabulary/effect.ts';
+import { isWithin, portRanges } from '../../../src/vocabulary/net/route-choice.ts';
 
 export const UNLIMITED = { changes: 1e6, exceptions: 1e6, steps: 1e9 };
 

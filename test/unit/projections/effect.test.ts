@@ -4,19 +4,6 @@
  */
 
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import type { Effect, Fate } from '../../../events/effect.ts';
-import { addressHex } from '../../../events/net/cidr.ts';
-import { MOST_HUBS } from '../../../events/net/hubs.ts';
-import {
-  type AnyChoice,
-  checkChoice,
-  destinationOf,
-  isNarrowed,
-  isWithin,
-} from '../../../events/net/route-choice.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { EFFECT_WORDS, fateText, subjectText } from '../../../events/text/effect-text.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { effectOf, LIMITS, type Networks } from '../../../projections/effect/effect.ts';
 import { routingOf } from '../../../projections/effect/routing.ts';
@@ -24,6 +11,19 @@ import { Fold } from '../../../projections/fold.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { choiceData } from '../../../src/commands/narrowed-routes.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import type { Effect, Fate } from '../../../src/vocabulary/effect.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
+import { MOST_HUBS } from '../../../src/vocabulary/net/hubs.ts';
+import {
+  type AnyChoice,
+  checkChoice,
+  destinationOf,
+  isNarrowed,
+  isWithin,
+} from '../../../src/vocabulary/net/route-choice.ts';
+import { EFFECT_WORDS, fateText, subjectText } from '../../../src/vocabulary/text/effect-text.ts';
 import fc from '../../properties.ts';
 import { seeds } from '../../seeds.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';

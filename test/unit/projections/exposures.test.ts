@@ -1,14 +1,14 @@
 /** The periods of traffic that changes take out of encryption, against a witness that follows single flows through a list of routes. */
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { createIds, newCorrelationId } from '../../../events/ids.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { type PeriodQuestion, periodsOf } from '../../../projections/history/periods.ts';
 import { problemsIn } from '../../../projections/history/problems.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
+import { createIds, newCorrelationId } from '../../../src/vocabulary/ids.ts';
 import { seeds } from '../../seeds.ts';
 import {
   agentStarted,

@@ -1,10 +1,10 @@
 import t from 'tap';
-import type { PeerId, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { replay, settled, stateOf } from '../../../projections/history/replay.ts';
 import { createProjections } from '../../../projections/runner.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 import { openHost, operator, routeAdded, temporaryDirectory } from '../events/given-log.ts';
 import { History, id, peer } from './history.ts';

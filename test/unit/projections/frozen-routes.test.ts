@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
-import type { RouteKey, ServiceId } from '../../../events/brand.ts';
 import { Fold } from '../../../projections/fold.ts';
+import type { RouteKey, ServiceId } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 import { History, id, peer } from './history.ts';
 

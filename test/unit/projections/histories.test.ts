@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import { CATALOGUE } from '../../../events/catalogue.ts';
 import type { AnyEvent, Stream } from '../../../events/envelope.ts';
 import {
@@ -13,9 +12,7 @@ import {
 } from '../../../events/proof/chain.ts';
 import { publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { dataFaults, envelopeFaults } from '../../../events/schema-check.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
-import { ZERO_HLC } from '../../../events/time/hlc.ts';
 import { createUpcast } from '../../../events/upcast.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import {
@@ -31,6 +28,9 @@ import {
 } from '../../../fixtures/histories/make.ts';
 import { BEGAN_MS, PEER, samplesFor } from '../../../fixtures/histories/samples.ts';
 import { Fold } from '../../../projections/fold.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { ZERO_HLC } from '../../../src/vocabulary/time/hlc.ts';
 import { keyOf, openHost, overTheWire, setClock, temporaryDirectory } from '../events/given-log.ts';
 
 const golden: Readonly<Record<string, string>> = JSON.parse(

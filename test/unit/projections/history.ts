@@ -1,7 +1,7 @@
-import type { EventId, Hlc, PeerId, Position } from '../../../events/brand.ts';
 import { CATALOGUE, type EventData, type EventType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
+import type { EventId, Hlc, PeerId, Position } from '../../../src/vocabulary/brand.ts';
 
 /** A ULID-shaped id for a number: `id('svc', 7)`. */
 export const id = (prefix: string, n: number): string =>

@@ -1,10 +1,10 @@
 /** An incident names its first cause, and each consequence once. */
 import t from 'tap';
-import type { Cause, Lapse } from '../../../events/time/period.ts';
 import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { incidentsOf } from '../../../projections/verdict/incidents.ts';
 import { rosterOf } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
+import type { Cause, Lapse } from '../../../src/vocabulary/time/period.ts';
 
 const time = (second: number) => new Date(second * 1_000).toISOString();
 const period = (service: string, cause: Cause, from: number, until: number, more: Partial<Lapse> = {}) =>

@@ -1,7 +1,7 @@
 import t from 'tap';
-import type { RouteKey } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
+import type { RouteKey } from '../../../src/vocabulary/brand.ts';
 import { History, id, peer } from './history.ts';
 
 function foldOf(events: readonly AnyEvent[]): Fold {

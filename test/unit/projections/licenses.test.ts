@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { LicenseId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
 import type { Trusts } from '../../../projections/folds/license.ts';
+import type { LicenseId } from '../../../src/vocabulary/brand.ts';
 import fc from '../../properties.ts';
 import { History, peer } from './history.ts';
 

@@ -1,7 +1,5 @@
 /** The part of an entry's own networks that a route leaves alone, in the desired rules and in `which`. */
 import t from 'tap';
-import { addressHex } from '../../../events/net/cidr.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { hostCidr, type LocalNetwork } from '../../../projections/desired/local-networks.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
@@ -9,6 +7,8 @@ import { createProjections } from '../../../projections/runner.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { withMainNetworks } from '../../../src/host/main-networks.ts';
 import { networkOf } from '../../../src/kernel/rt/cidr.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';
 import { History, id, peer } from './history.ts';

@@ -1,7 +1,7 @@
-import type { Position } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
 import { createWriteQueue } from '../../../events/log/write-queue.ts';
+import type { Position } from '../../../src/vocabulary/brand.ts';
 
 type Row = { position: Position; digest: string; foldVersion: number; state: Uint8Array };
 

@@ -2,12 +2,12 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
-import { systemClock } from '../../../events/clock.ts';
 import { assignNumbers } from '../../../projections/desired/numbers.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { createNumberStore } from '../../../src/agent/saved-numbers.ts';
 import { MARK } from '../../../src/rules/state.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import fc from '../../properties.ts';
 import { openHost, operator, temporaryDirectory } from '../events/given-log.ts';
 import { id, peer, serviceSettings } from './history.ts';

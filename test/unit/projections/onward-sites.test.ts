@@ -1,7 +1,7 @@
 import t from 'tap';
-import { inSlices } from '../../../events/slices.ts';
 import { withSitesOf } from '../../../projections/verdict/onward-sites.ts';
 import { transitsOf } from '../../../projections/verdict/transit.ts';
+import { inSlices } from '../../../src/scheduling/slices.ts';
 import { createOffices } from '../commands/offices.ts';
 
 for (const hubNetworks of [['10.0.0.0/24'], ['10.0.0.0/8'], []])

@@ -4,14 +4,9 @@ import { chmodSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { createIds, newCorrelationId, newEventId } from '../../../events/ids.ts';
 import { openLogReader } from '../../../events/log/log.ts';
 import { openDatabase } from '../../../events/log/schema.ts';
 import { peerIdOf } from '../../../events/proof/peer-id.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { formatHlc, isoTime } from '../../../events/time/hlc.ts';
-import { momentOf } from '../../../events/time/moment.ts';
-import { lengthText } from '../../../events/time/period.ts';
 import { driftAt } from '../../../projections/history/drift-history.ts';
 import { eachEpisode } from '../../../projections/history/episodes.ts';
 import type { EventSource } from '../../../projections/history/past.ts';
@@ -21,6 +16,11 @@ import { prepareMarks } from '../../../src/agent/alive-mark.ts';
 import { createDamper } from '../../../src/agent/damper.ts';
 import { createRunRecord } from '../../../src/agent/run-record.ts';
 import { createTimeWatch } from '../../../src/agent/time-watch.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { createIds, newCorrelationId, newEventId } from '../../../src/vocabulary/ids.ts';
+import { formatHlc, isoTime } from '../../../src/vocabulary/time/hlc.ts';
+import { momentOf } from '../../../src/vocabulary/time/moment.ts';
+import { lengthText } from '../../../src/vocabulary/time/period.ts';
 import {
   agentStarted,
   FIRST_PASSES,

@@ -1,11 +1,11 @@
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
-import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../events/brand.ts';
-import { prefixLength } from '../../../events/net/cidr.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { listClasses } from '../../../projections/desired/firewall.ts';
 import { compareRoutes } from '../../../projections/desired/precedence.ts';
 import type { RouteView } from '../../../projections/views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr, Hlc, RouteKey, ServiceId } from '../../../src/vocabulary/brand.ts';
+import { prefixLength } from '../../../src/vocabulary/net/cidr.ts';
 import fc from '../../properties.ts';
 import { hlcAt, id } from './history.ts';
 

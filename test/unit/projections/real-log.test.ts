@@ -1,11 +1,11 @@
 /** The projections on the SQLite log itself: what they ask of it is what it gives. */
 import { join } from 'node:path';
 import t from 'tap';
-import type { PeerId, Position, ServiceId } from '../../../events/brand.ts';
-import { systemClock } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { verifyFolds } from '../../../projections/verify-log.ts';
+import type { PeerId, Position, ServiceId } from '../../../src/vocabulary/brand.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 import { openHost, operator, temporaryDirectory } from '../events/given-log.ts';
 import { id, peer, serviceSettings } from './history.ts';
 

@@ -1,7 +1,7 @@
 import t from 'tap';
-import { overlaps } from '../../../events/net/route-choice.ts';
 import { announcedNetworks, reservedAddresses } from '../../../projections/desired/remote-networks.ts';
 import { addressesOf, RouteTableEditor } from '../../../projections/desired/route-table.ts';
+import { overlaps } from '../../../src/vocabulary/net/route-choice.ts';
 import fc from '../../properties.ts';
 
 function classesOf(routes) {

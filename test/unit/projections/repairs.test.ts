@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import t from 'tap';
-import type { Position } from '../../../events/brand.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Position } from '../../../src/vocabulary/brand.ts';
 import { openHost, operator, temporaryDirectory } from '../events/given-log.ts';
 
 const HOUR = 3_600_000;

@@ -1,11 +1,11 @@
 /** The route tables as they are kept current, against their derivation from nothing. */
 import { deepStrictEqual } from 'node:assert/strict';
 import t from 'tap';
-import { atOnce } from '../../../events/slices.ts';
 import type { HostRoutes, Prefixes, RouteTable } from '../../../projections/desired/contract.ts';
 import { RouteIndex } from '../../../projections/desired/route-index.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import type { Views } from '../../../projections/views.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import fc from '../../properties.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { VirtualClock } from '../reconcilers/virtual-clock.ts';

@@ -1,6 +1,4 @@
 import t from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
-import { addressHex } from '../../../events/net/cidr.ts';
 import type { RouteTable, Spared } from '../../../projections/desired/contract.ts';
 import {
   addressesOf,
@@ -8,6 +6,8 @@ import {
   RouteTableEditor,
 } from '../../../projections/desired/route-table.ts';
 import { addressText } from '../../../src/native/sockaddr.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
 import fc from '../../properties.ts';
 
 function rowOf(n: number): Spared {

@@ -1,7 +1,8 @@
 /** Route tables for tests that have no log. */
-import type { Cidr, RouteKey, ServiceId } from '../../../events/brand.ts';
+
 import type { ClassRoute, RouteTable, TableRoute } from '../../../projections/desired/contract.ts';
 import { addressesOf, RouteTableEditor } from '../../../projections/desired/route-table.ts';
+import type { Cidr, RouteKey, ServiceId } from '../../../src/vocabulary/brand.ts';
 
 export function tableOf(routes: readonly ClassRoute[]): RouteTable {
   const editor = new RouteTableEditor<TableRoute>();

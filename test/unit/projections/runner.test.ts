@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
-import type { Hlc, Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections, type Projections } from '../../../projections/runner.ts';
 import { storeSnapshot } from '../../../projections/snapshots/snapshot.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Hlc, Position, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import { desiredIn } from '../reconcilers/kernel-reconcilers.ts';
 import { History, id, peer } from './history.ts';

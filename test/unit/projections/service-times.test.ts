@@ -1,7 +1,5 @@
 /** The times of one service, from the periods that its entry and its exit have recorded. */
 import t from 'tap';
-import { isoTime } from '../../../events/time/hlc.ts';
-import { countedLapse, type Lapse } from '../../../events/time/period.ts';
 import {
   type Claim,
   claimOf,
@@ -11,6 +9,8 @@ import {
   releasedTimes,
   serviceTimes,
 } from '../../../projections/history/service-times.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
+import { countedLapse, type Lapse } from '../../../src/vocabulary/time/period.ts';
 import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../events/given-log.ts';
 

@@ -1,10 +1,10 @@
 import t from 'tap';
-import { isoTime } from '../../../events/time/hlc.ts';
 import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { merge } from '../../../projections/verdict/merge.ts';
 import { rosterOf } from '../../../projections/verdict/roster.ts';
 import { spanIndex } from '../../../projections/verdict/span-index.ts';
 import { distance } from '../../../projections/verdict/spans.ts';
+import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import fc from '../../properties.ts';
 
 const START = Date.UTC(2026, 0, 1);

@@ -1,9 +1,6 @@
 /** One fault is one incident that names its site, whichever members tell of it. */
 
 import t from 'tap';
-import { FURTHER_SUBJECTS, PROBLEMS } from '../../../events/problems.ts';
-import type { Cause, Lapse } from '../../../events/time/period.ts';
-import { CAUSES } from '../../../events/time/period.ts';
 import { collect } from '../../../projections/verdict/collect.ts';
 import { evidenceOf } from '../../../projections/verdict/evidence.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
@@ -11,6 +8,9 @@ import type { Roster } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
+import { FURTHER_SUBJECTS, PROBLEMS } from '../../../src/vocabulary/problems.ts';
+import type { Cause, Lapse } from '../../../src/vocabulary/time/period.ts';
+import { CAUSES } from '../../../src/vocabulary/time/period.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 
 const members = ['hq', 'shop', 'depot', 'dr'];

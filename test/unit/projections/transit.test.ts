@@ -1,11 +1,11 @@
 /** The services that carry traffic on at a hub, and the times in which their faults count. */
 import t from 'tap';
-import type { Cidr, PeerId } from '../../../events/brand.ts';
-import { atOnce } from '../../../events/slices.ts';
-import type { Period } from '../../../events/time/period.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { passedBack, whileUsed } from '../../../projections/verdict/hubs.ts';
 import { transitsOf } from '../../../projections/verdict/transit.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr, PeerId } from '../../../src/vocabulary/brand.ts';
+import type { Period } from '../../../src/vocabulary/time/period.ts';
 import { History, id, peer } from './history.ts';
 
 const [east, hub, west, north, far] = [1, 2, 3, 4, 5].map(peer) as [PeerId, PeerId, PeerId, PeerId, PeerId];

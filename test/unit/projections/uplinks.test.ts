@@ -1,11 +1,11 @@
 /** Uplinks in the fold, beside agents that do not know their events. */
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { historyFiles, readHistory } from '../../../fixtures/histories/make.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createChanges, type WrittenEvent } from '../../../projections/history/change.ts';
 import { decideAnnounceUplinks } from '../../../src/commands/uplinks.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 
 const ALL = historyFiles().map(readHistory);
 const BASE = (ALL[0] ?? []).filter(({ type }) => type === 'peer.registered');

@@ -1,6 +1,6 @@
 import t from 'tap';
-import type { ClientId, RouteKey, ServiceId } from '../../../events/brand.ts';
 import type { Fold } from '../../../projections/fold.ts';
+import type { ClientId, RouteKey, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import { deriveOne } from './derived.ts';
 import { given, type History, id, peer, serviceSettings } from './history.ts';

@@ -3,11 +3,7 @@
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import t from 'tap';
-import type { Cidr, Position } from '../../../events/brand.ts';
-import { type Clock, systemClock } from '../../../events/clock.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { atOnce } from '../../../events/slices.ts';
-import { endOfMs } from '../../../events/time/hlc.ts';
 import { FOLD_VERSION } from '../../../projections/fold.ts';
 import { compareMoments } from '../../../projections/history/difference.ts';
 import { replay } from '../../../projections/history/replay.ts';
@@ -15,6 +11,10 @@ import { stateAt } from '../../../projections/history/replay-question.ts';
 import { routingAt } from '../../../projections/history/routing.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
 import { createWaypoints } from '../../../projections/snapshots/waypoints.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { Cidr, Position } from '../../../src/vocabulary/brand.ts';
+import { type Clock, systemClock } from '../../../src/vocabulary/clock.ts';
+import { endOfMs } from '../../../src/vocabulary/time/hlc.ts';
 import { eventually } from '../../e2e/scenes/cluster.ts';
 import { exactly } from '../../patterns.ts';
 import {

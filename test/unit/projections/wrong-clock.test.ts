@@ -1,11 +1,11 @@
 /** A host whose clock was wrong for a while, on the SQLite log itself: what is told of then is right all the same. */
 import { join } from 'node:path';
 import t from 'tap';
-import type { Position } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Log } from '../../../events/log/contract.ts';
-import { endOfMs } from '../../../events/time/hlc.ts';
 import { driftAt, driftSince, undoings } from '../../../projections/history/drift-history.ts';
+import type { Position } from '../../../src/vocabulary/brand.ts';
+import { endOfMs } from '../../../src/vocabulary/time/hlc.ts';
 import { exported, verified } from '../events/audit-lab.ts';
 import {
   agentStarted,

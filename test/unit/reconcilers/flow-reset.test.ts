@@ -1,8 +1,8 @@
 /** When the engine is told to reset connections, and which it has to spare. */
 import t from 'tap';
-import { timeOf } from '../../../events/time/hlc.ts';
 import type { FlowsToReset } from '../../../src/engines/tproxy/contract.ts';
 import { createFlowReset } from '../../../src/reconcilers/flow-reset.ts';
+import { timeOf } from '../../../src/vocabulary/time/hlc.ts';
 import { History, id, peer } from '../projections/history.ts';
 import { routesOf } from '../projections/route-tables.ts';
 import { serviceId } from './harness.ts';

@@ -1,6 +1,5 @@
 /** A host whose three reconcilers follow a log. */
 import type { AnyEvent } from '../../../events/envelope.ts';
-import { atOnce } from '../../../events/slices.ts';
 import type { LocalNetwork } from '../../../projections/desired/local-networks.ts';
 import { createProjections } from '../../../projections/runner.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
@@ -13,6 +12,7 @@ import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createIptunReconciler } from '../../../src/reconcilers/iptun.ts';
 import { passable } from '../../../src/reconcilers/pass.ts';
 import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';

@@ -1,10 +1,10 @@
-import type { Position, ServiceId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { ProjectionName } from '../../../projections/history/replay.ts';
 import type { KernelNotice } from '../../../src/kernel/contract.ts';
 import type { Problem, Reconciler, Reconcilers } from '../../../src/reconcilers/contract.ts';
 import { type PlanWithProblems, passable } from '../../../src/reconcilers/pass.ts';
 import { createReconcilers, type ReconcilerEntry } from '../../../src/reconcilers/runner.ts';
+import type { Position, ServiceId } from '../../../src/vocabulary/brand.ts';
 import { settle, VirtualClock } from './virtual-clock.ts';
 
 export interface LogLine {

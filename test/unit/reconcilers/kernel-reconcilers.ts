@@ -1,6 +1,5 @@
 /** The two reconcilers that write to a kernel, wired as in an agent; for tests and benches with or without a real one. */
 
-import { systemClock } from '../../../events/clock.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { Projections } from '../../../projections/runner.ts';
 import { createDesired, type DesiredDeps } from '../../../src/desired-state/desired.ts';
@@ -10,6 +9,7 @@ import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
 import { passable } from '../../../src/reconcilers/pass.ts';
 import { createReconcilers } from '../../../src/reconcilers/runner.ts';
+import { systemClock } from '../../../src/vocabulary/clock.ts';
 
 export const PARENT = 'lan0';
 const LISTEN_PORT = 17_000;

@@ -1,16 +1,16 @@
 /** A hub's state is linear in its sites, and gives each branch what a copy of the routes would. */
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { createIds } from '../../../events/ids.ts';
-import { addressHex } from '../../../events/net/cidr.ts';
-import { atOnce } from '../../../events/slices.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { routingWithBlocked, stillProtected } from '../../../projections/effect/blocked.ts';
 import { effectOf } from '../../../projections/effect/effect.ts';
 import { dryRunOf } from '../../../src/commands/dry-run.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
 import { changedRules, relayService } from '../../../src/engines/tproxy/native-commands.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { createIds } from '../../../src/vocabulary/ids.ts';
+import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
 import { closedBranch, networkOfBranch } from '../../closed-branches.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { History, peer } from '../projections/history.ts';

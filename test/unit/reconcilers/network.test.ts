@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { Cidr } from '../../../events/brand.ts';
 import type { DesiredInterface } from '../../../projections/desired/contract.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
 import { createNetworkReconciler } from '../../../src/reconcilers/network.ts';
+import type { Cidr } from '../../../src/vocabulary/brand.ts';
 import { createFakeKernel, type FakeKernel, type FakeKernelOptions } from '../../fake-kernel/kernel.fake.ts';
 import { exactly } from '../../patterns.ts';
 import { serviceId } from './harness.ts';

@@ -1,8 +1,8 @@
 import t from 'tap';
-import type { PeerId } from '../../../events/brand.ts';
 import type { DesiredTproxy, DesiredTproxyService } from '../../../projections/desired/contract.ts';
 import type { TproxyConfig } from '../../../src/engines/tproxy/contract.ts';
 import { createTproxyReconciler } from '../../../src/reconcilers/tproxy.ts';
+import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
 import { routesOf } from '../projections/route-tables.ts';
 import { serviceId } from './harness.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../events/clock.ts';
+import type { Clock } from '../../../src/vocabulary/clock.ts';
 
 /** Time that passes only when told. Between timers it lets promises settle, as real time would. */
 export class VirtualClock implements Clock {

@@ -20,7 +20,6 @@ import t, { type Test } from 'tap';
 import { makeBackup } from '../../../cli/files/backup-archive.ts';
 import { hasBackup, markBackup } from '../../../cli/files/backup-mark.ts';
 import { obstacleToUser } from '../../../cli/setup/account.ts';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
 import { openLog, openLogReader } from '../../../events/log/log.ts';
 import { accountOver } from '../../../events/log/owner.ts';
 import { IN_NEW_NETWORK } from '../../../ops/lab/sysctl-baseline.ts';
@@ -29,6 +28,7 @@ import { readSavedGuard } from '../../../src/host/saved-guard.ts';
 import { loadOrCreatePeerKey, readPeerKey } from '../../../src/identity/peer-key.ts';
 import { takeBack } from '../../../src/identity/take-back.ts';
 import { installedPath } from '../../../src/installation.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
 import { temporaryDirectory } from '../events/given-log.ts';
 
 const ROOT_ONLY = { skip: process.getuid?.() === 0 ? false : 'changing owners needs root' };

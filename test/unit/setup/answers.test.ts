@@ -8,7 +8,7 @@ import { clusterYaml, commandsText, equivalentCommands } from '../../../cli/setu
 import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';
 import { forgetState, readState, writeState } from '../../../cli/setup/state.ts';
-import { freeName } from '../../../events/text/free-name.ts';
+import { freeName } from '../../../src/vocabulary/text/free-name.ts';
 
 t.test('answers are checked, and the fault says what would do', async (t) => {
   t.equal(nameFault('entry'), undefined);

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { joinCluster } from '../../../cli/setup/carry-out.ts';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
-import { EXIT } from '../../../events/errors.ts';
 import { createInvitationSecret } from '../../../src/identity/invitation.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
 
 const KEY = Buffer.alloc(32, 1);
 const HUB = {

@@ -8,10 +8,10 @@ import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
 import { agreeOnHost } from '../../../cli/setup/interview.ts';
 import { verdictOf } from '../../../cli/setup/verdict.ts';
 import type { World } from '../../../cli/setup/world.ts';
-import { systemClock, systemRandom } from '../../../events/clock.ts';
-import { EXIT } from '../../../events/errors.ts';
-import { remedyText } from '../../../events/remedy.ts';
 import { createLicenseRoot, issueLicense } from '../../../src/identity/license.ts';
+import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
+import { remedyText } from '../../../src/vocabulary/remedy.ts';
 import { matchSnapshot } from '../../snapshot.ts';
 import { type Flags, worldIn } from './world.ts';
 

@@ -7,7 +7,7 @@ import { type Asker, DEFAULT_ANSWERS } from '../../../cli/setup/ask.ts';
 import { agreeOnHost } from '../../../cli/setup/interview.ts';
 import { type Line, summaryOf } from '../../../cli/setup/summary.ts';
 import type { World } from '../../../cli/setup/world.ts';
-import { EXIT } from '../../../events/errors.ts';
+import { EXIT } from '../../../src/vocabulary/errors.ts';
 import { matchSnapshot } from '../../snapshot.ts';
 import { type Flags, worldIn } from './world.ts';
 

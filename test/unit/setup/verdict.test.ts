@@ -1,7 +1,7 @@
 import t from 'tap';
 import { concerning, isUndecided, type Outcome, verdictOf } from '../../../cli/setup/verdict.ts';
-import { remedyText, step } from '../../../events/remedy.ts';
 import type { Finding } from '../../../src/health/contract.ts';
+import { remedyText, step } from '../../../src/vocabulary/remedy.ts';
 import { matchSnapshot } from '../../snapshot.ts';
 
 const finding = (area: Finding['area'], severity: Finding['severity'], subject?: string): Finding => ({

@@ -12,7 +12,7 @@
 
 namespace arctic::relay {
 
-// A flow that has passed so many hubs is in a loop. MOST_HUBS of events/net/hubs.ts.
+// A flow that has passed so many hubs is in a loop. MOST_HUBS of src/vocabulary/net/hubs.ts.
 constexpr uint8_t kMostHubs = 4;
 
 // All threads share it.

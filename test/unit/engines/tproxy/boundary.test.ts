@@ -1,7 +1,6 @@
 /** What crosses between TypeScript and the native relay. */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
-import { systemClock } from '../../../../events/clock.ts';
 import {
   type FlowView,
   NO_FLOWS,
@@ -13,6 +12,7 @@ import { createFlowViews } from '../../../../src/engines/tproxy/native-flows.ts'
 import { statsByPeer } from '../../../../src/engines/tproxy/path-stats.ts';
 import { systemCall } from '../../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../../src/native/relay/addon.ts';
+import { systemClock } from '../../../../src/vocabulary/clock.ts';
 import { createBuilder } from '../../../fuzz/relay/build.ts';
 
 t.test('each counter arrives under its name, in its unit', { timeout: 300_000 }, async (t) => {

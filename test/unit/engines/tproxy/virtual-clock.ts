@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../events/clock.ts';
+import type { Clock } from '../../../../src/vocabulary/clock.ts';
 
 export interface VirtualClock extends Clock {
   /** Moves time on and runs what falls due, in order. */
