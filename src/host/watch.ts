@@ -1,6 +1,7 @@
 /** Reads a snapshot of the host after each burst of the kernel's notices, and publishes it. */
 
 import type { Kernel, KernelNotice, Route } from '../kernel/contract.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { type HostSnapshot, readRoutes, readSnapshot } from './snapshot.ts';
 
@@ -22,14 +23,14 @@ export interface HostWatch {
 }
 
 /**
- * A read comes `settleMs` after a notice. It also rests `restFactor` times as long as the last read took, up to `maxRestMs`.
+ * A read comes `settleMs` after a notice. Reads take at most `share` of the time, and rest for at most `maxRestMs`.
  * Hundreds of interfaces may come one by one, and a routing daemon changes routes all the time.
  */
 const PACE = {
-  urgent: { settleMs: 20, restFactor: 10, maxRestMs: 5_000 },
-  routine: { settleMs: 250, restFactor: 50, maxRestMs: 30_000 },
+  urgent: { settleMs: 20, share: 1 / 10, maxRestMs: 5_000 },
+  routine: { settleMs: 250, share: 1 / 50, maxRestMs: 30_000 },
 } as const;
-type Pace = (typeof PACE)[keyof typeof PACE];
+type Pace = keyof typeof PACE;
 /** A DHCP client adds the default route within this time of the address, and that route makes the interface an uplink. */
 const LEASE_MS = 5_000;
 /** A list of routes that takes this long keeps the routine pace, also within an urgent read. */
@@ -44,32 +45,33 @@ export function createHostWatch({ kernel, clock, logger }: HostWatchDeps) {
   let turn = Promise.resolve();
   /** A read waits for its turn, and serves every notice until it begins. */
   let isQueued = false;
-  let last = { at: Number.NEGATIVE_INFINITY, tookMs: 0 };
-  let lastRoutes = last;
+  const shareOf = (pace: Pace) => createTimeShare(PACE[pace].share, PACE[pace].maxRestMs);
+  const shares = { urgent: shareOf('urgent'), routine: shareOf('routine'), slowRoutes: shareOf('routine') };
+  /** The paces of the notices since the last read began. */
+  let asked = new Set<Pace>();
   let addressedAt = Number.NEGATIVE_INFINITY;
-
-  const restEnd = ({ at, tookMs }: typeof last, { restFactor, maxRestMs }: Pace): number =>
-    at + Math.min(maxRestMs, restFactor * tookMs);
-
-  async function routes(): Promise<readonly Route[]> {
-    const [at, due] = [clock.monotonic(), restEnd(lastRoutes, PACE.routine)];
-    if (lastRoutes.tookMs >= SLOW_ROUTES_MS && at < due) {
-      readAt(due);
-      return snapshot.routes;
-    }
-    const found = await readRoutes(kernel.rt);
-    lastRoutes = { at, tookMs: clock.monotonic() - at };
-    return found;
-  }
 
   async function read(): Promise<void> {
     isQueued = false;
-    const [at, routesBefore] = [clock.monotonic(), lastRoutes];
+    const [at, paces] = [clock.monotonic(), asked];
+    asked = new Set();
+    let slowMs = 0;
+    async function routes(): Promise<readonly Route[]> {
+      const [listedAt, due] = [clock.monotonic(), shares.slowRoutes.restUntil()];
+      if (listedAt < due) {
+        readAt(due);
+        return snapshot.routes;
+      }
+      const found = await readRoutes(kernel.rt);
+      const tookMs = clock.monotonic() - listedAt;
+      if (tookMs >= SLOW_ROUTES_MS) slowMs = tookMs;
+      shares.slowRoutes.spend(listedAt, slowMs);
+      return found;
+    }
     snapshot = await readSnapshot(kernel.rt, routes);
     await Promise.all([...listeners].map(async (listener) => listener(snapshot)));
     // A slow list of routes has a rest of its own, and must not delay the news of an address.
-    const slowMs = lastRoutes !== routesBefore && lastRoutes.tookMs >= SLOW_ROUTES_MS ? lastRoutes.tookMs : 0;
-    last = { at, tookMs: clock.monotonic() - at - slowMs };
+    for (const pace of paces) shares[pace].spend(at, clock.monotonic() - at - slowMs);
   }
 
   function readAt(at: number): void {
@@ -87,15 +89,17 @@ export function createHostWatch({ kernel, clock, logger }: HostWatchDeps) {
     timer = { at, cancel };
   }
 
-  const readAfter = (pace: Pace): void =>
-    readAt(Math.max(clock.monotonic() + pace.settleMs, restEnd(last, pace)));
+  function readAfter(pace: Pace): void {
+    asked.add(pace);
+    readAt(Math.max(clock.monotonic() + PACE[pace].settleMs, shares[pace].restUntil()));
+  }
 
   // IPv4 reports no routes that go with their link or address, so every read lists the routes.
   function onNotice({ subsystem, overrun }: KernelNotice): void {
     if (subsystem === 'address') addressedAt = clock.monotonic();
-    if (overrun || subsystem === 'address' || subsystem === 'link') readAfter(PACE.urgent);
+    if (overrun || subsystem === 'address' || subsystem === 'link') readAfter('urgent');
     else if (subsystem === 'route' || subsystem === 'rule')
-      readAfter(clock.monotonic() - addressedAt < LEASE_MS ? PACE.urgent : PACE.routine);
+      readAfter(clock.monotonic() - addressedAt < LEASE_MS ? 'urgent' : 'routine');
   }
 
   return {
@@ -104,7 +108,7 @@ export function createHostWatch({ kernel, clock, logger }: HostWatchDeps) {
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
-    refresh: (): void => readAfter(PACE.urgent),
+    refresh: (): void => readAfter('urgent'),
     start(): Promise<void> {
       unwatch = kernel.watch(onNotice);
       const first = read();

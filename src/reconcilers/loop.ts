@@ -1,6 +1,7 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { LineLogger } from '../engines/contract.ts';
 import type { KernelNotice } from '../kernel/contract.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Position, ServiceId } from '../vocabulary/brand.ts';
 import type { Clock, Random } from '../vocabulary/clock.ts';
 import type {
@@ -49,8 +50,6 @@ const LONGEST_RETRY_MS = 60_000;
 const STALE_ATTEMPTS = 10;
 /** Foreign changes that turn out not to concern us (a routing daemon at work) may cost a fifth of the time at most. */
 const IDLE_SHARE = 1 / 5;
-/** That share is an average over this time, so one slow pass on a busy host delays no repair. */
-const IDLE_WINDOW_MS = 10_000;
 /** Runs one reconciler: wakes, coalesces, retries, resyncs, and reports transitions. */
 export class ReconcileLoop {
   readonly name: ReconcilerName;
@@ -81,8 +80,8 @@ export class ReconcileLoop {
   /** Of the last plan that was applied and had any. */
   #inputs: string | undefined;
   #problems: ReadonlyMap<ServiceId, string> = new Map();
-  /** Passes that found nothing to do have used up their share until then. */
-  #restUntil = Number.NEGATIVE_INFINITY;
+  /** The time of the passes that found nothing to do. */
+  readonly #idleShare = createTimeShare(IDLE_SHARE);
   readonly #culprits = new Culprits();
   readonly #fights = new Fights();
   /** Set from a foreign change whose repair a fight delays until the next pass. The rules may be missing in that time. */
@@ -134,7 +133,10 @@ export class ReconcileLoop {
       this.#postponed = this.#condition() ?? undefined;
       if (!this.#running) this.#recordPostponed();
     }
-    this.#schedule(Math.max(afterMs, delay, this.#restUntil - now), notice.overrun ? 'full' : 'notice');
+    this.#schedule(
+      Math.max(afterMs, delay, this.#idleShare.restUntil() - now),
+      notice.overrun ? 'full' : 'notice',
+    );
   }
 
   /** A pass over everything now, whatever the retry timer says; resolves when it ran. */
@@ -250,11 +252,8 @@ export class ReconcileLoop {
     const started = this.#deps.clock.monotonic();
     try {
       const changes = await this.#attempt();
-      const restMs = (this.#deps.clock.monotonic() - started) / IDLE_SHARE;
-      this.#restUntil =
-        changes === 0
-          ? Math.max(this.#restUntil, started - IDLE_WINDOW_MS) + restMs
-          : Number.NEGATIVE_INFINITY;
+      if (changes === 0) this.#idleShare.spend(started, this.#deps.clock.monotonic() - started);
+      else this.#idleShare.reset();
     } catch (error) {
       this.#fail(error instanceof Error ? error.message : String(error), error);
     } finally {
