@@ -24,12 +24,3 @@ export function readBuild(): Build {
 
 /** The version with its `v`. */
 export const readVersion = (): string => `v${readBuild().version}`;
-
-/** The version on disk now, which a restart would run. Undefined if it cannot be read. */
-export function readInstalledVersion(): string | undefined {
-  try {
-    return JSON.parse(readFileSync(installedPath('package.json'), 'utf8')).version;
-  } catch {
-    return undefined;
-  }
-}

@@ -7,10 +7,8 @@ import { type AgentSettings, readAgentSettings } from '../config/agent-settings.
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
-import { requireFitVersion } from '../setup/downgrade.ts';
 import type { Step } from '../setup/files.ts';
 import {
-  dropStaleBootGuard,
   installAgent,
   installCommand,
   parseSettings,
@@ -24,7 +22,7 @@ import {
 import { LAUNCHER } from '../setup/launcher.ts';
 import { requireChosenDefaults } from '../setup/old-defaults.ts';
 import { installRelease } from '../setup/release-file.ts';
-import { policyForbidsRestart, systemdRuns } from '../setup/systemd.ts';
+import { systemdRuns } from '../setup/systemd.ts';
 import { UNIT_NAME, unitIsEnabled, unitIsInstalled, unitPath } from '../setup/unit.ts';
 import { requireReadableData, switchAgent } from '../setup/upgrade.ts';
 
@@ -226,7 +224,6 @@ export const install: Run = async (context, input) => {
 
 async function upgradeToFile(context: Context, file: string): Promise<Outcome> {
   const steps = [await installRelease(context, resolve(file))];
-  await dropStaleBootGuard();
   const notDone = systemdRuns() ? [] : [`systemctl restart ${UNIT_NAME} (systemd does not run here)`];
   return { steps, systemd: [], notDone };
 }
@@ -239,7 +236,6 @@ async function upgradeToThis(context: Context, root: string, restart: boolean): 
   await requireSoundInstallation();
   const events = await requireReadableData(context.version);
   if (events > 0) await requireChosenDefaults(context.version, readAgentSettings({}), inspectOldDefaults);
-  await dropStaleBootGuard();
   const previous = unitPath(root);
   const outcome =
     restart && systemdRuns()
@@ -258,18 +254,7 @@ export const upgrade: Run = async (context, input) => {
   requireLinux();
   const root = rootOf(input);
   const file = input.optionalArg(0);
-  const asked = input.text('check-version');
-  if (asked !== undefined) {
-    if (file !== undefined || !/^v?\d+\.\d+\.\d+/.test(asked))
-      throw usageFailure(
-        '--check-version takes a version such as 1.5.0, and cannot be combined with a release file.',
-      );
-    await requireFitVersion(asked, context.env);
-    return show(context, { steps: [], systemd: [], notDone: [] });
-  }
-  // The scripts of the package 1.5.0 run this command without asking the policy.
-  const forbidden = context.env['DPKG_MAINTSCRIPT_PACKAGE'] === 'arctic' && policyForbidsRestart(UNIT_NAME);
-  const restart = input.toggle('restart') !== false && !forbidden;
+  const restart = input.toggle('restart') !== false;
   if (file !== undefined && (root !== '' || !restart))
     throw usageFailure('FILE cannot be combined with --root or --no-restart.');
   if (root === '') {

@@ -1,7 +1,6 @@
 /** Makes this host the gateway of its site, and finds out whether the site is connected. */
 
 import type { Finding } from '../../src/health/contract.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { asFullMember, asOperator, on } from '../../src/vocabulary/remedy.ts';
@@ -32,20 +31,10 @@ async function carryOut(
   const { kind, networks, sharedAddress: shared_address, branchesReach: branches_reach } = site;
   const { own, layout } = await readSites(client);
   if (own === undefined) {
-    // An older member refuses the field.
-    const knowsLocal =
-      local.length > 0 &&
-      (await client.list('/v1/peers', 'peers')).every(
-        ({ state, role, agent_version }) =>
-          role === 'limited' ||
-          state === 'left' ||
-          state === 'removed' ||
-          supports(agent_version, 'localOnlyNetworks'),
-      );
     const body = {
       shared_address,
       ...(kind !== 'gateway' && { networks }),
-      ...(knowsLocal && { local_networks: local }),
+      ...(local.length > 0 && { local_networks: local }),
     };
     const { name } = await (kind === 'hub'
       ? client.post('/v1/sites', { body })

@@ -2,7 +2,6 @@
 
 import { join } from 'node:path';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import type { Client } from '../client/client.ts';
 import { joinInstructions } from '../commands/invitations.ts';
 import type { Context } from '../context.ts';
@@ -56,15 +55,9 @@ async function askPlacement({ input, asker }: World, guess: Placement): Promise<
   return (chosen ?? guess) as Placement;
 }
 
-async function askLineTest(
-  { input, asker }: World,
-  client: Client,
-  { exit, exitId }: Made,
-): Promise<boolean> {
+async function askLineTest({ input, asker }: World, { exit }: Made): Promise<boolean> {
   const given = input.toggle('line-test');
   if (given !== undefined || asker === undefined) return given === true;
-  const { peers } = await client.get('/v1/cluster/status');
-  if (!supports(peers.find(({ id }) => id === exitId)?.agent_version, 'lineTests')) return false;
   return asker.confirm({
     flag: 'line-test',
     message: printable(`Run a link test to ${exit} now?`),
@@ -136,7 +129,7 @@ async function tryOut(work: Work, world: World, client: Client, service: Made, {
     const placement = await askPlacement(asking, guessPlacement(site));
     const reverse = await askReverse(asking, service, placement, Boolean(joining?.welcome?.replaces));
     // The test fills the exit's line, so a script must ask for it.
-    return { placement, reverse, test: await askLineTest(world.asker ? asking : world, client, service) };
+    return { placement, reverse, test: await askLineTest(world.asker ? asking : world, service) };
   });
   const reversed = reverse ? await makeReverse(work, client, service) : undefined;
   const line = test ? await measure(work.context, client, service) : undefined;

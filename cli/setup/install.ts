@@ -34,7 +34,6 @@ import {
   UDEV_RULES_PATH,
   UNIT_NAME,
   UNIT_PATH,
-  unitPredatesGuard,
   WAY_BACK,
   withUdevRules,
 } from './unit.ts';
@@ -52,8 +51,7 @@ export interface InstallOptions {
 
 export const RESTART_NOTE =
   "The running agent still uses its old settings. To apply the change, run 'systemctl restart " +
-  "arctic'. A restart interrupts traffic for a few seconds, and resets connections to peers older " +
-  'than 1.6.0.';
+  "arctic'. A restart interrupts traffic for a few seconds.";
 
 const ENV_HEADER = `# Settings of the Arctic agent: NAME=value, one per line. 'systemctl restart arctic' applies them.
 ${fold(`Names: ${SETTING_NAMES.join(' ')}`, 120, '# ')}
@@ -206,16 +204,9 @@ function removeBootGuard(root: string): readonly Step[] {
   return removeFiles(root, [GUARD_UNIT_PATH, ...saved.map((name) => join(configDir, name))], /\/guard$/);
 }
 
-/** Makes systemd forget the unit, which stays active after it has run. An older installation has none. */
+/** Makes systemd forget the unit, which stays active after it has run. */
 export async function stopBootGuard(): Promise<void> {
   for (const verb of ['stop', 'reset-failed']) await runProgram('systemctl', [verb, GUARD_UNIT_NAME]);
-}
-
-/** An agent before 1.6.0 does not keep the saved rules current, so they must never be loaded again. */
-export async function dropStaleBootGuard(): Promise<void> {
-  if (!unitPredatesGuard()) return;
-  await stopBootGuard();
-  if (removeBootGuard('').length > 0) await runProgram('systemctl', ['daemon-reload']);
 }
 
 function removeManual(path: string): Step {

@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, systemReason, usageFailure } from '../failure.ts';
-import { requireFitVersion } from './downgrade.ts';
 import { putDirectory, remove, type Step } from './files.ts';
 import { unitIsActive } from './install.ts';
 import { runProgram } from './systemd.ts';
@@ -44,16 +43,12 @@ async function installDeb(context: Context, file: string): Promise<Step> {
       `cannot install ${file}, because this host has no dpkg. Use the .tar.gz release.`,
     );
   if (name.output.trim() !== 'arctic') throw notARelease(file);
-  await requireFitVersion(
-    (await runProgram('dpkg-deb', ['--field', file, 'Version'])).output.trim(),
-    context.env,
-  );
   if ((await runShown(context, 'dpkg', ['--install', file])) !== 0) throw await failedUpgrade(file);
   return { what: 'the package arctic', done: 'updated' };
 }
 
 /** Each archive gets a directory of its own, so the previous installation stays intact. */
-async function unpack(context: Context, file: string, digest: string): Promise<Step> {
+async function unpack(file: string, digest: string): Promise<Step> {
   const part = join(RELEASES, `.arctic-part-${process.pid}`);
   putDirectory(part, 0o700);
   try {
@@ -73,7 +68,10 @@ async function unpack(context: Context, file: string, digest: string): Promise<S
       throw configurationFailure(
         `${file} does not run on this ${process.arch} host, so nothing was changed: ${output.trim()}`,
       );
-    await requireFitVersion(version, context.env);
+    if (version.startsWith('1.'))
+      throw configurationFailure(
+        `cannot install ${version}: Arctic does not support downgrades. Nothing was changed.`,
+      );
     const directory = join(RELEASES, `arctic-${version}-${digest.slice(0, 8)}`);
     if (existsSync(directory)) return { what: directory, done: 'unchanged' };
     chmodSync(part, 0o755);
@@ -87,7 +85,7 @@ async function unpack(context: Context, file: string, digest: string): Promise<S
 async function installTarball(context: Context, file: string, content: Buffer): Promise<Step> {
   if (existsSync(PACKAGED_UNIT_PATH))
     throw configurationFailure('Arctic is installed here as a Debian package. Upgrade it with a .deb file.');
-  const step = await unpack(context, file, createHash('sha256').update(content).digest('hex'));
+  const step = await unpack(file, createHash('sha256').update(content).digest('hex'));
   const program = join(step.what, 'bin/arctic');
   const code = await runShown(context, program, ['agent', 'upgrade']);
   if (code === EXIT.success || code === EXIT.partial) return step;

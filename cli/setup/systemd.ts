@@ -12,10 +12,6 @@ export const outputOf = (program: string, ...argv: readonly string[]): string =>
 export const systemdVersion = (): number =>
   Number(/^systemd (\d+)/.exec(outputOf('systemctl', '--version'))?.[1] ?? Number.POSITIVE_INFINITY);
 
-/** Whether the administrator forbids a package's scripts to restart the unit (Debian Policy 9.3.3). */
-export const policyForbidsRestart = (unit: string): boolean =>
-  spawnSync('/usr/sbin/policy-rc.d', [unit, 'restart'], { stdio: 'ignore' }).status === 101;
-
 /** Runs a program to its end. Exit code 127 when there is no such program, as a shell says. */
 export function runProgram(
   program: string,

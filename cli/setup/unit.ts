@@ -160,10 +160,6 @@ function installedUnit(root: string): string {
 
 export const unitIsInstalled = (root: string): boolean => installedUnit(root) !== '';
 
-/** Whether this host's unit was written by a version before 1.6.0. */
-export const unitPredatesGuard = (): boolean =>
-  unitIsInstalled('') && !installedUnit('').includes(GUARD_UNIT_NAME);
-
 export const unitHasUser = (): boolean => /^User=/m.test(installedUnit(''));
 
 /** What the unit on this host starts; undefined without a unit. */

@@ -9,14 +9,7 @@ import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, Failure, toFailure } from '../failure.ts';
 import { putFile, readIfThere, remove, type Step } from './files.ts';
-import {
-  dropStaleBootGuard,
-  installUnit,
-  lastRefusal,
-  systemctl,
-  unitIsActive,
-  unitProperty,
-} from './install.ts';
+import { installUnit, lastRefusal, systemctl, unitIsActive, unitProperty } from './install.ts';
 import { runProgram } from './systemd.ts';
 import { GUARD_UNIT_PATH, programOfUnit, UNIT_NAME, UNIT_PATH } from './unit.ts';
 
@@ -123,7 +116,6 @@ export async function switchAgent(context: Context, events: number): Promise<rea
     if (text === undefined) remove(path);
     else putFile(path, text, 0o644);
   }
-  await dropStaleBootGuard();
   await systemctl('daemon-reload');
   if (inPlace) throw failure(EXIT.general, 'dpkg now restores the previous version.');
   if (!before.active) throw failure(EXIT.general, 'The systemd unit is unchanged, and no agent is running.');

@@ -108,7 +108,7 @@ export const AGENT: Group = {
         "Checks that the new version can load its binaries and read this host's settings and event log, " +
         'then replaces the running agent. If the new agent does not become ready, the previous one is ' +
         'started again. Exit code 3 means that the upgrade was refused or rolled back. Exit code 1 means ' +
-        'that it failed and was not rolled back. Downgrades work the same way.',
+        'that it failed and was not rolled back. Downgrades are not supported.',
       args: [{ name: 'FILE', required: false, summary: 'A .deb or .tar.gz release.', completes: 'file' }],
       flags: [
         ROOT,
@@ -117,13 +117,6 @@ export const AGENT: Group = {
           negated: true,
           type: 'boolean',
           summary: 'Check the new version and update the systemd unit, but do not restart the agent.',
-        },
-        {
-          name: 'check-version',
-          type: 'text',
-          value: 'VERSION',
-          summary:
-            'Only check whether this host can be downgraded to VERSION. An older version may not support the member roles or routes that you use.',
         },
       ],
       examples: [

@@ -343,7 +343,5 @@ export interface DesiredIptun {
     })[];
     /** What its services would bring into the tunnel goes directly now; laid over the views as the same of a service is. */
     readonly rests?: true;
-    /** Its agent lacks the feature `tunneledTcp`. Set by src/desired-state. */
-    readonly takes_no_tcp?: true;
   }[];
 }

@@ -20,7 +20,6 @@ import { merged } from '../outcomes/runs.ts';
 import { createFlowReset } from '../reconcilers/flow-reset.ts';
 import { calling } from '../scheduling/slices.ts';
 import type { Cidr, PeerId, ServiceId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
@@ -69,8 +68,6 @@ export function wireEnforcement(
           : undefined,
     }),
     tunnel,
-    answersProbes: (exit) =>
-      supports(gossip.keys.current(exit)?.version ?? views.peers.get(exit)?.agent_version, 'tunnelProbes'),
     pathsTo,
     isPending: (plane): boolean => reconcilers.isBusy(plane === 'tcp' ? 'firewall' : 'iptun'),
     record,

@@ -11,8 +11,6 @@
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
 import { UNDER_WAY_MS } from '../reconcilers/nftables/swap.ts';
-import { readInstalledVersion } from '../version.ts';
-import { supports } from '../vocabulary/features.ts';
 import type { Core } from './core.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
 import { createGapKeeper } from './gap-keeper.ts';
@@ -47,12 +45,6 @@ export function wireHandover(core: Core, store: DescriptorStore | undefined) {
 
   async function canHandOver(): Promise<boolean> {
     if (store === undefined) return false;
-    // A downgrade by hand keeps this unit. The older agent could not bind the ports that the parcel holds.
-    const version = readInstalledVersion();
-    if (version !== undefined && !supports(version, 'resumption')) {
-      logger.warn({ version }, 'the installed version cannot take connections over, so they are reset');
-      return false;
-    }
     try {
       if (await store.isAvailable()) return true;
       logger.warn(

@@ -8,7 +8,6 @@ import type { PairFacts } from '../health/facts.ts';
 import { createPairJudge } from '../health/pair.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 import type { Core } from './core.ts';
 
 export interface PairDeps extends Pick<Core, 'clock' | 'views' | 'identity'> {
@@ -60,8 +59,7 @@ export function createPair({ clock, views, identity, gossip, detours, address }:
     if (site?.shared_address == null || partner === undefined) return;
     const [at, own] = [clock.monotonic(), reach()];
     const { state, reached_by, heard_by } = gossip.observed(partner.id);
-    const hasSession =
-      (reached_by === 'direct' || reached_by === 'held') && supports(partner.agent_version, 'pairCheck');
+    const hasSession = reached_by === 'direct' || reached_by === 'held';
     if (own.missed.length > 0 && hasSession && !isAsking) void ask(partner.id);
     const { check, fault } = judge({
       at,

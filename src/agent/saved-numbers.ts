@@ -5,33 +5,24 @@ import { NO_NUMBERS } from '../../projections/desired/numbers.ts';
 import type { NumberStore } from '../../projections/runner.ts';
 import { calling } from '../scheduling/slices.ts';
 import type { PeerId, Position, ServiceId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 
 const KEY = 'kernel.numbers';
 
 interface Saved {
-  /** The end of the log when they were saved. */
+  /** The end of the log when they were saved. 1.11 reads it after a failed upgrade. */
   readonly position: Position;
   readonly peers: readonly (readonly [PeerId, number])[];
   readonly services: readonly (readonly [ServiceId, number])[];
 }
 
 export function createNumberStore(
-  log: Pick<Log, 'meta' | 'head' | 'pages' | 'writes'>,
+  log: Pick<Log, 'meta' | 'head' | 'writes'>,
   onError: (error: unknown) => void,
 ): NumberStore {
-  function hasOlderAgentRun(after: Position): boolean {
-    for (const page of log.pages({ types: ['agent.started'], after }))
-      if (page.some((one) => one.type === 'agent.started' && !supports(one.data.version, 'savedNumbers')))
-        return true;
-    return false;
-  }
-
   return {
     load() {
       const saved: Saved | null = JSON.parse(log.meta.get(KEY) ?? 'null');
-      // After a downgrade, open connections have the numbers that the older agent has computed.
-      if (saved === null || hasOlderAgentRun(saved.position)) return NO_NUMBERS;
+      if (saved === null) return NO_NUMBERS;
       return { peers: new Map(saved.peers), services: new Map(saved.services) };
     },
     save({ peers, services }) {

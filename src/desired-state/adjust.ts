@@ -12,7 +12,7 @@ import { networkIndex } from '../vocabulary/net/network-index.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { Detours, Queued } from './contract.ts';
 import type { KnownNetwork } from './inner-networks.ts';
-import { markOlder, markSpilling, withTunnels } from './tunneled-tcp.ts';
+import { markSpilling, withTunnels } from './tunneled-tcp.ts';
 
 export interface Circumstances {
   /** A clone stops every service and keeps its configuration. */
@@ -20,8 +20,6 @@ export interface Circumstances {
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
   readonly protection?: Protection | undefined;
-  /** The peers that lack the feature `tunneledTcp`. */
-  readonly older?: readonly PeerId[];
   readonly queued?: Queued;
   readonly clientNetworks?: readonly Cidr[] | undefined;
 }
@@ -126,14 +124,14 @@ export const ADJUST: {
     };
   },
 
-  iptun(configured, { stopped, detours, older = [] }) {
+  iptun(configured, { stopped, detours }) {
     if (stopped) return { peers: [] };
     const inUse = new Map(
       configured('tproxy').entries.map((entry) => [entry.service_id, exitInUse(entry, 'tunnel', detours)]),
     );
     const bypassed = bypassedTunnels(configured, detours);
     return {
-      peers: markOlder(configured('iptun'), older).peers.map((peer) => ({
+      peers: configured('iptun').peers.map((peer) => ({
         ...peer,
         services: peer.services.map(({ standby: _, ...service }) =>
           (inUse.get(service.service_id) ?? peer.peer_id) === peer.peer_id

@@ -17,8 +17,7 @@ import { memoLast } from '../../projections/desired/memo.ts';
 import { sha256 } from '../../projections/digest.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { atOnce, inSlices, type Work } from '../scheduling/slices.ts';
-import type { Cidr, PeerId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
+import type { Cidr } from '../vocabulary/brand.ts';
 import { ADJUST, exitsOfEntry } from './adjust.ts';
 import type { Desired, Detours, Observed, Queued } from './contract.ts';
 import { CoveringRoutes } from './covering-routes.ts';
@@ -91,18 +90,6 @@ export function createDesired(deps: DesiredDeps): Desired {
   const covering = new CoveringRoutes();
   const routes = routesWork(deps, covering);
 
-  let older: readonly PeerId[] = [];
-  /** The same array until it changes. */
-  function olderPeers(): readonly PeerId[] {
-    const now = projections
-      .desired('iptun')
-      .peers.flatMap(({ peer_id }) =>
-        supports(projections.views.peers.get(peer_id)?.agent_version, 'tunneledTcp') ? [] : peer_id,
-      );
-    if (now.join() !== older.join()) older = now;
-    return older;
-  }
-
   /** A part without its routes, with its digest. A change of a route computes neither again. */
   function servicesOf<N extends DesiredName, Digest>(
     name: N,
@@ -114,7 +101,6 @@ export function createDesired(deps: DesiredDeps): Desired {
         _tunnels: DesiredServices['iptun'] | undefined,
         _entries: DesiredServices['tproxy'] | undefined,
         _applies: boolean,
-        olderNow: readonly PeerId[],
         stopped: boolean,
         now: Detours,
         inner: readonly InnerNetwork[],
@@ -127,7 +113,6 @@ export function createDesired(deps: DesiredDeps): Desired {
           inner,
           protection,
           queued,
-          older: olderNow,
           clientNetworks: projections.views.peers.get(projections.localPeer)?.client_networks as
             | readonly Cidr[]
             | undefined,
@@ -141,7 +126,6 @@ export function createDesired(deps: DesiredDeps): Desired {
         name === 'interfaces' ? undefined : projections.desired('iptun'),
         name === 'firewall' ? projections.desired('tproxy') : undefined,
         projections.desired('firewall').applies_forward_rules === true,
-        olderPeers(),
         isClone?.current() ?? false,
         detours.current(),
         (name === 'firewall' && deps.inner?.current()) || NONE,

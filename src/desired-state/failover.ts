@@ -21,7 +21,6 @@ export interface FailoverDeps {
   readonly projections: Pick<Projections, 'desired' | 'bus'>;
   readonly outages: Outages;
   readonly tunnel: Pick<TunnelEngine, 'review' | 'stats' | 'onDoubt'>;
-  readonly answersProbes: (exit: PeerId) => boolean;
   readonly pathsTo: (exit: PeerId) => readonly UplinkPath[];
   /** The kernel does not have the newest choice for this plane yet. */
   readonly isPending: (plane: Plane) => boolean;
@@ -103,7 +102,7 @@ const detoursAmong = (all: Detours): Detours =>
 export function createFailover(
   deps: FailoverDeps,
 ): Recurring & ExitWatch & { readonly detours: Observed<Detours>; inForce(): Detours } {
-  const { clock, projections, outages, tunnel, answersProbes, pathsTo, isPending, record } = deps;
+  const { clock, projections, outages, tunnel, pathsTo, isPending, record } = deps;
   const detours = observed<Detours>(new Map());
   let inForce: Detours = new Map();
   let cancelReport: (() => void) | undefined;
@@ -125,7 +124,7 @@ export function createFailover(
         .services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : [])),
     );
     const tcpReasons = outages.review();
-    tunnel.review(new Map(entries.flatMap(exitsOfEntry).map((exit) => [exit, answersProbes(exit)])));
+    tunnel.review(new Set(entries.flatMap(exitsOfEntry)));
     const { port, peers } = tunnel.stats();
     const tunnels = new Map(peers.map((peer) => [peer.peerId, peer]));
     const since = isoTime(clock.now());

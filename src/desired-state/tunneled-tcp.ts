@@ -5,7 +5,6 @@ import type {
   DesiredIptun,
   DesiredTproxyService,
 } from '../../projections/desired/contract.ts';
-import type { PeerId } from '../vocabulary/brand.ts';
 
 type Service = DesiredFirewall['services'][number];
 
@@ -16,10 +15,6 @@ const tunnelsOf = ({ peers }: DesiredIptun) =>
     ),
   );
 
-export const markOlder = (iptun: DesiredIptun, older: readonly PeerId[]): DesiredIptun => ({
-  peers: iptun.peers.map((peer) => (older.includes(peer.peer_id) ? { ...peer, takes_no_tcp: true } : peer)),
-});
-
 /** The tunnel masquerades the clients of a service without `keep_source`, also where the relay would show their addresses. */
 export function markSpilling(
   entries: readonly DesiredTproxyService[],
@@ -28,7 +23,7 @@ export function markSpilling(
   const tunnels = tunnelsOf(iptun);
   return entries.map((entry) => {
     const tunnel = tunnels.get(entry.service_id);
-    const works = tunnel?.peer_id === entry.peer_id && !tunnel.rests && !tunnel.takes_no_tcp;
+    const works = tunnel?.peer_id === entry.peer_id && !tunnel.rests;
     return works && (!entry.fully_transparent || entry.kept_sources) ? { ...entry, spills: true } : entry;
   });
 }
@@ -50,7 +45,7 @@ export function withTunnels(
     return {
       ...service,
       ...(appliesForwardRules && { tunnel: tunnel.mark }),
-      ...(keeping.has(service.service_id) && !tunnel.takes_no_tcp && { tunnels_signed: true }),
+      ...(keeping.has(service.service_id) && { tunnels_signed: true }),
     };
   });
 }

@@ -131,7 +131,7 @@ export type Way =
   | { readonly by: 'direct'; readonly endpoint: string }
   /** These URLs need the connector of held/connections.ts. */
   | { readonly by: 'held' | 'member'; readonly endpoints: readonly string[] }
-  /** The peer is older than 1.6.0, or gossip does not run: only the recorded endpoints are known. */
+  /** Gossip does not run, so only the recorded endpoints are known. */
   | { readonly by: 'address' }
   | { readonly by: 'none'; readonly fault: string; readonly code?: PeerReasonCode };
 

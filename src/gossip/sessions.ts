@@ -2,7 +2,6 @@ import type { TunnelKeys } from '../engines/iptun/contract.ts';
 import type { CarrierKeys, CarrierSession } from '../engines/tproxy/contract.ts';
 import type { Direction, PairKeys } from '../identity/key-schedule.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 import { RETIRE_AFTER, SESSION_MAX_AGE } from './parameters.ts';
 import { createReplayWindow, type ReplayWindow } from './replay-window.ts';
 
@@ -15,8 +14,6 @@ export interface Session {
   readonly keys: PairKeys;
   /** The keys follow from ML-KEM too. */
   readonly isHybrid?: boolean;
-  /** Version of the peer's agent, signed in the handshake. */
-  readonly version: string;
   /** Monotonic milliseconds. */
   readonly establishedAt: number;
   /** The peer's wall clock minus ours at the handshake, ms. */
@@ -35,14 +32,7 @@ export interface Session {
 export type RetireReason = 'renewed' | 'removed';
 export type RetireListener = (sessionId: string, reason: RetireReason, peerId: string) => void;
 
-export interface CarrierKey extends CarrierSession {
-  /** Version of the peer's agent, for `supports`. */
-  readonly version: string;
-}
-
 export interface Sessions extends CarrierKeys {
-  current(peerId: string): CarrierKey | undefined;
-  byId(sessionId: string): CarrierKey | undefined;
   /** A fresh session. An initiator's is confirmed at once: the answer to its confirmation was sealed under it. */
   add(session: Session): void;
   /** The session to send under: the newest confirmed one. */
@@ -122,23 +112,22 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
   };
 
   /** The engines ask many times a second. */
-  const carrierKeys = new WeakMap<Session, CarrierKey>();
+  const carrierKeys = new WeakMap<Session, CarrierSession>();
 
-  const carrierSession = (session: Session | undefined): CarrierKey | undefined => {
+  const carrierSession = (session: Session | undefined): CarrierSession | undefined => {
     if (session === undefined || session.isProbation) return undefined;
     const key = carrierKeys.get(session) ?? {
       sessionId: session.id,
       peerId: session.peerId,
       key: session.keys.carrier,
       initiator: session.side === 'initiator',
-      version: session.version,
-      resumes: supports(session.version, 'resumption'),
-      chacha: supports(session.version, 'chacha'),
-      paths: supports(session.version, 'uplinks'),
-      rests: supports(session.version, 'restingStandbys'),
-      briefAcks: supports(session.version, 'briefAcks'),
-      spills: supports(session.version, 'tunneledTcp'),
-      tunnelLinks: supports(session.version, 'tunnelLinks'),
+      resumes: true,
+      chacha: true,
+      paths: true,
+      rests: true,
+      briefAcks: true,
+      spills: true,
+      tunnelLinks: true,
     };
     carrierKeys.set(session, key);
     return key;

@@ -22,15 +22,15 @@ export function createStandbyExchange(clock: Pick<Clock, 'monotonic'>, changed: 
       else received.set(peerId, { results, at: clock.monotonic() });
     },
     /** Returns the evidence on the paths to this peer. */
-    judge(peerId: string, sight: Omit<StandbySight, 'received'>, peer: 'older' | 'silent' | 'heard') {
+    judge(peerId: string, sight: Omit<StandbySight, 'received'>, peer: 'silent' | 'heard') {
       const { results = [], at = 0 } = (peer === 'heard' && received.get(peerId)) || {};
       const { reports, ...judged } = judgeStandbys({
         ...sight,
-        received: peer === 'older' ? undefined : { results, ageMs: clock.monotonic() - at },
+        received: { results, ageMs: clock.monotonic() - at },
       });
       const hasChanged = phasesOf(judged.results) !== phasesOf(own.get(peerId)?.results);
       own.set(peerId, judged);
-      if (hasChanged && peer !== 'older') changed(peerId);
+      if (hasChanged) changed(peerId);
       return reports;
     },
     /** Forgets the peers that have no paths any more. */

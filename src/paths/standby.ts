@@ -5,7 +5,7 @@
  * in the heartbeats over the active path, and both ends use the better one. An end stops probing while it uses the peer's result.
  */
 
-import { isFailing, type Phase, type StandbyResult } from '../engines/contract.ts';
+import type { Phase, StandbyResult } from '../engines/contract.ts';
 import { endsOfPath, pathNumber } from '../vocabulary/net/uplinks.ts';
 import type { Report } from './contract.ts';
 
@@ -18,8 +18,8 @@ export interface StandbySight {
     readonly canDial: boolean;
     readonly isOwn: boolean;
   }[];
-  /** The peer's last results, with its path numbers. Undefined if its version sends none. */
-  readonly received: { readonly results: readonly StandbyResult[]; readonly ageMs: number } | undefined;
+  /** The peer's last results, with its path numbers. */
+  readonly received: { readonly results: readonly StandbyResult[]; readonly ageMs: number };
 }
 
 /** An end that has not tried yet may still succeed. */
@@ -62,12 +62,6 @@ export function judgeStandbys({ reports, standbys, received }: StandbySight) {
     const tunnel = own.find(({ transport }) => transport === 'tunnel');
     if (tunnel === undefined || own.some(({ carries }) => carries)) continue;
     if (canDial) results.push(...own.map(resultOf));
-    if (received === undefined) {
-      // An older peer warns of its own standby.
-      for (const one of isOwn ? [] : own)
-        if (isFailing(one.phase)) replaced.set(one, { ...one, phase: 'probing' });
-      continue;
-    }
     const theirs = (transport: Report['transport']) =>
       received.results.find((one) => one[0] === mirrored(number) && one[1] === transport);
     const [, , phase] = theirs('tunnel') ?? [];

@@ -6,7 +6,6 @@ import { isFailing } from '../engines/contract.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
-import { supports } from '../vocabulary/features.ts';
 import { endsOfPath, uplinksOf } from '../vocabulary/net/uplinks.ts';
 import type { Path, Paths, Report } from './contract.ts';
 import type { StandbyExchange } from './standby-exchange.ts';
@@ -63,7 +62,6 @@ export function createPathWatch({
 }: PathWatchDeps): PathWatch {
   let known = new Map<string, readonly Tracked[]>();
   const declaredBy = (id: string) => uplinksOf(views.peers.get(id as PeerId) ?? {});
-  const knowsUplinks = (id: string) => supports(views.peers.get(id as PeerId)?.agent_version, 'uplinks');
   const to = (id: string) => known.get(id) ?? [];
   const visits = createVisits({ clock, visit });
 
@@ -80,8 +78,7 @@ export function createPathWatch({
     });
     const open = paths.length === 0 ? [] : dialable(peer);
     const sight = { reports, standbys: paths.map((one) => ({ ...one, canDial: open.includes(one.number) })) };
-    const isOlder = !supports(views.peers.get(peer)?.agent_version, 'standbyResults');
-    return standbys.judge(peer, sight, isOlder ? 'older' : isSilent(peer) ? 'silent' : 'heard');
+    return standbys.judge(peer, sight, isSilent(peer) ? 'silent' : 'heard');
   }
 
   let lookedAt = -Infinity;
@@ -126,7 +123,7 @@ export function createPathWatch({
     uplinksOf: (id) =>
       id === localPeer
         ? own().map((one) => healthOf(one, 'uplink', [...known.values()]))
-        : declaredBy(id).map((one) => healthOf(one, 'peer_uplink', knowsUplinks(id) ? [to(id)] : [])),
+        : declaredBy(id).map((one) => healthOf(one, 'peer_uplink', [to(id)])),
     follow: () =>
       views.peers.list().some(({ membership, uplinks }) => membership === 'member' && uplinks)
         ? looks.start()

@@ -110,7 +110,6 @@ function createEntry(t: Test, seed: number) {
         answers: (exit) => !down.tcp.has(exit),
         review: () => new Map(SERVICES.map((id) => [id, faults()])),
       },
-      answersProbes: () => true,
       pathsTo,
       isPending: () => false,
       tunnel: {

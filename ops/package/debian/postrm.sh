@@ -14,9 +14,6 @@ remove_boot_guard() {
   purge_in "$(unit_directory 2)" purge_guard
 }
 
-# Such an agent manages the table itself, but does not keep the saved rules current.
-predates_boot_guard() { dpkg --compare-versions "$1" lt 1.6.0~; }
-
 # dpkg deletes files that only the old version has after this script. Until then they would mask a gap in the new version.
 hide_old_files() {
   # After an interruption, a package without preinst comes here undated.
@@ -32,20 +29,16 @@ case "$1" in
     # dpkg has unpacked the new files and still holds the old ones. This is the last step whose failure makes it put
     # them back (Debian Policy 6.6), so the agent is upgraded here and not in postinst.
     rm -f "$WAS_RUNNING"
-    if [ -e "$REFUSED" ]; then
-      rm "$REFUSED"
+    if unit_is_foreign; then exit 0; fi
+    if is_set_up && dpkg --compare-versions "$2" lt 2~; then
+      echo "Error: cannot install $2: Arctic does not support downgrades. The agent was not stopped." >&2
       exit 1
     fi
-    if unit_is_foreign; then exit 0; fi
     if agent_runs; then touch "$WAS_RUNNING"; fi
     trap : HUP INT TERM
     hide_old_files
     upgrade_agent
     rm -f "$WAS_RUNNING"
-    if predates_boot_guard "$2"; then remove_boot_guard || true; fi
-    ;;
-  abort-upgrade)
-    if predates_boot_guard "$2" && ! unit_is_foreign; then remove_boot_guard || true; fi
     ;;
   failed-upgrade)
     # Success here would make dpkg ignore the failure above.

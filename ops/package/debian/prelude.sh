@@ -10,8 +10,6 @@ WAS_RUNNING=/run/arctic.upgrading
 UNPACKING=/run/arctic.unpacking
 # Exists while an interrupted upgrade is being repeated.
 REPAIRING=/run/arctic.repairing
-# Exists from prerm to postrm while a downgrade is being refused.
-REFUSED=/run/arctic.refused
 
 # The caller's DATA_DIR or NODE_OPTIONS are not the agent's.
 arctic() { env -i PATH="$PATH" DPKG_MAINTSCRIPT_PACKAGE=arctic /usr/bin/arctic "$@"; }

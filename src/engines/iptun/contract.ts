@@ -161,8 +161,8 @@ export interface TunnelEngine {
   configured(): TunnelConfig;
   /** Devices the engine holds, by peer. */
   devices(): ReadonlyMap<string, TunnelDevice>;
-  /** Names this host's exits, and whether each answers probes. Only their tunnels can be down. */
-  review(exits: ReadonlyMap<string, boolean>): void;
+  /** Names this host's exits. Only their tunnels can be down. */
+  review(exits: ReadonlySet<string>): void;
   /** The pair has traffic of any protocol, so its tunnel is probed at the full pace. */
   noteTraffic(peerId: string): void;
   /** Sets the maker of the links for paths without UDP. `switched`: `isOverLink` may have changed. */

@@ -412,10 +412,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       ),
     }),
     review(exits) {
-      for (const state of states.values()) {
-        const answers = exits.get(state.peerId);
-        state.role = answers === undefined ? 'other' : answers ? 'exit' : 'mute';
-      }
+      for (const state of states.values()) state.role = exits.has(state.peerId) ? 'exit' : 'other';
     },
     noteTraffic(peerId) {
       states.get(peerId)?.paths.noteTraffic();

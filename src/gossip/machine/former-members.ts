@@ -13,11 +13,9 @@ import type { End } from '../../../events/roles/ends.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { EventId, PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { PUSH_ALL_LIMIT } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import type { History } from './history.ts';
-import { partners } from './links.ts';
 
 export interface FormerMembersDeps {
   readonly machine: MachineDeps;
@@ -81,12 +79,6 @@ export function createFormerMembers(deps: FormerMembersDeps) {
         : [pin(end.seq, end.hash, end.asOf)];
     const events = [pin(last.seq, last.hash, end.asOf)];
     if (last_seq === undefined) return events;
-    if (partners(machine).some(({ agent_version }) => !supports(agent_version, 'finalRemovals')))
-      events.push({
-        type: 'peer.removed',
-        entity: id,
-        data: { peer_id: id, last_seq: last.seq, extends: named },
-      });
     // The removal has revoked only the secrets that its author knew.
     const secrets = isLimited(views, id) ? [] : added.filter(({ type }) => SECRET_TYPES.includes(type));
     for (const entity of new Set(secrets.map((event) => event.entity)))

@@ -1,6 +1,5 @@
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import type { State } from '../messages.ts';
 import { contactLifetime, INDIRECT_PROBES, MOST_MISSED, wayLifetime } from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
@@ -52,6 +51,7 @@ export function createHearsay(
   const hasMet = ({ peer }: Link): boolean =>
     log.read({ entity: peer, types: ['handshake.succeeded'], limit: 1 }).length > 0;
   const { links, pairing, ways, history } = deps;
+  const { canHold } = ways;
   let misses: PeerId[] = [];
   /** The links without a way of their own. */
   let closed: Link[] = [];
@@ -74,14 +74,11 @@ export function createHearsay(
 
   /** Names the exceptions, so the answer of a hub does not grow with its star. */
   const passesFor = (asker: Link): State['passes'] => {
-    // An older member would take the answer for one about all members.
-    const isOlder = !supports(views.peers.get(asker.peer)?.agent_version, 'sparseSessions');
-    if (isOlder && pairing().isSparse(identity.peerId)) return undefined;
     const except: PeerId[] = [];
     const behind: PeerId[] = [];
     for (const link of links.values()) {
       if (link === asker) continue;
-      if (!ways.isOpen(link) || !ways.canHold(link) || deps.isSuspect(link)) except.push(link.peer);
+      if (!ways.isOpen(link) || deps.isSuspect(link)) except.push(link.peer);
       else if (link.remote?.digest !== history.digest()) behind.push(link.peer);
     }
     if (except.length > MOST_MISSED || except.length === links.size - 1) return undefined;
@@ -105,7 +102,7 @@ export function createHearsay(
       for (const link of links.values()) {
         if (link.idleSince !== undefined) continue;
         const isOpen = link.state === 'active' && ways.isOpen(link);
-        if (!isOpen && ways.canHold(link)) closed.push(link);
+        if (!isOpen && canHold) closed.push(link);
         // A peer that has not been tried yet may still answer.
         const isTried = link.attempted && link.reason?.code !== 'unknown_peer';
         const through =
@@ -133,21 +130,20 @@ export function createHearsay(
       if (link.idleSince !== undefined) return {};
       const asked = link.remote?.misses;
       const hears = asked?.length ? asked.flatMap(answerAbout) : undefined;
-      const modern = ways.canHold(link);
-      const passes = asked && modern && passesFor(link);
+      const passes = asked && canHold && passesFor(link);
       const missed = misses.filter((peer) => pairing().needsSession(link.peer, peer));
-      const asks = missed.length > 0 || (modern && closed.some(({ peer }) => knows(link, peer)));
+      const asks = missed.length > 0 || (canHold && closed.some(({ peer }) => knows(link, peer)));
       return {
         ...(asks && { misses: missed }),
         ...(hears && { hears }),
         ...(passes && { passes }),
-        ...(modern && !link.direct && { hold: true }),
-        ...(modern && !link.direct && ways.reachedBy(link) !== 'held' && { spent: true }),
+        ...(canHold && !link.direct && { hold: true }),
+        ...(canHold && !link.direct && ways.reachedBy(link) !== 'held' && { spent: true }),
       };
     },
     told(third, { digest, passes, hold, spent }) {
       if (spent) third.spentAt = clock.monotonic();
-      third.holdAskedAt = hold && ways.canHold(third) ? (third.holdAskedAt ?? clock.monotonic()) : undefined;
+      third.holdAskedAt = hold && canHold ? (third.holdAskedAt ?? clock.monotonic()) : undefined;
       if (passes?.behind === undefined || digest !== history.digest()) return;
       for (const link of closed) {
         if (link === third || passes.except.includes(link.peer) || passes.behind.includes(link.peer))
@@ -182,7 +178,7 @@ export function createHearsay(
       // The word of limited members alone proves no death.
       return members.length > 0 || (allAnswered && (asked === 0 || askedFull > 0)) ? members : null;
     },
-    mayBeIndirect: (link) => ways.canHold(link) && !isServed(link),
+    mayBeIndirect: (link) => canHold && !isServed(link),
     isUnrelated: (link) =>
       (isLimited(views, identity.peerId)
         ? isLimited(views, link.peer)

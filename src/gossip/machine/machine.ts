@@ -5,7 +5,6 @@ import type { RoutedNetwork, Sighting } from '../../commands/contract.ts';
 import { atOnce, type Work } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
-import { type Feature, supports } from '../../vocabulary/features.ts';
 import { createIds, newCorrelationId } from '../../vocabulary/ids.ts';
 import type { DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { PeerObservation, PeerRequest, PeerResponse, Way } from '../contract.ts';
@@ -234,7 +233,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const ways = createWays(
     {
       machine: deps,
-      sessions,
       channel,
       links,
       contact: (link, done) => membership.contact(link, done),
@@ -277,7 +275,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     links,
     call,
     write: (job) => (deps.write ?? atOnce)(whileRunning(job)),
-    takesParts: (peer) => supports(sessions.forSending(peer)?.version, 'transactionParts'),
     heartbeat,
     hearsay,
     reports,
@@ -362,12 +359,10 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     { heartbeat },
   );
-  const canAskFor = (feature: Feature) => (link: Link) =>
-    link.state === 'active' &&
-    ways.isOpen(link) &&
-    supports(sessions.forSending(link.peer)?.version, feature);
+  const canAsk = (link: Link): boolean =>
+    link.state === 'active' && ways.isOpen(link) && sessions.forSending(link.peer) !== undefined;
   const copying = createCopying(
-    { machine: deps, links, call, running: () => running && !leaving, canAsk: canAskFor('recordCopies') },
+    { machine: deps, links, call, running: () => running && !leaving, canAsk },
     heartbeat,
   );
   const localWitnessing = createLocalWitnessing(
@@ -383,7 +378,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         ),
       record,
       running: () => running,
-      canAsk: (link) => mayWitness(link) && canAskFor('localWitnesses')(link),
+      canAsk: (link) => mayWitness(link) && canAsk(link),
       withholds: exchange.withholds,
     },
     heartbeat,

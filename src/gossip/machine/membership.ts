@@ -1,7 +1,6 @@
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { HandshakeFailure } from '../failures.ts';
 import { isHeldEndpoint } from '../held/endpoint.ts';
@@ -148,10 +147,7 @@ export function createMembership(
       clock,
       localPeer: identity.peerId,
       peerCount,
-      // An older peer that cannot be dialed sends no ping before the end of its rest.
-      isWatched: (link) =>
-        !deps.hearsay.isUnrelated(link) &&
-        (!deps.rest.isExcused(link) || supports(live(link)?.version, 'silenceLimit')),
+      isWatched: (link) => !deps.hearsay.isUnrelated(link),
       probe: (link, isFirst) => (isFirst && live(link) ? deps.exchange.compare(link, () => {}) : hurry(link)),
       suspect(link) {
         detection.suspect(link);
@@ -219,7 +215,6 @@ export function createMembership(
       side,
       keys,
       isHybrid,
-      version: party.version,
       offset,
       establishedAt: now,
       confirmed: initiator,
@@ -309,7 +304,7 @@ export function createMembership(
       if (link.state === 'unreachable' && !failure.retry) link.reason = reasonFor(failure);
       link.nextTryAt = now + jitter(Math.min(retryUnreachable(heartbeat), RENEW_GRACE));
     } else if (
-      deps.ways.canHold(link) &&
+      deps.ways.canHold &&
       now - (link.inboundAt ?? -Infinity) < 2 * requestTimeout(heartbeat) &&
       link.state === 'active'
     ) {

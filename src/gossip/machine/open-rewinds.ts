@@ -9,7 +9,6 @@ import type { AppendContext } from '../../../events/log/contract.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { decideRepeats } from '../../commands/repeats.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { createIds } from '../../vocabulary/ids.ts';
 import type { MachineDeps } from './core.ts';
 import type { DroppedChange } from './dropped-changes.ts';
@@ -44,20 +43,8 @@ export function createOpenRewinds(machine: MachineDeps) {
         event.type === 'history.rewound' && event.origin === self ? event.data.abandons : [],
       );
 
-  /** Older members take a new type from a limited member for an attack. */
-  const canRecord = (): boolean =>
-    !isLimited(views, self) ||
-    views.peers
-      .list()
-      .every(
-        ({ id, departures, agent_version }) =>
-          id === self || departures.length > 0 || supports(agent_version, 'rewindRecords'),
-      );
-
   function finish(rewind: OpenRewind): void {
     const { context, record, changes, restrictions } = rewind;
-    const isRecordable = canRecord();
-    if (!isRecordable && restrictions.length === 0) return;
     // The agent may have ended between the append and the next line.
     if (!recorded().some(({ hash }) => hash === record.abandons[0]?.hash)) {
       const at = {
@@ -73,14 +60,9 @@ export function createOpenRewinds(machine: MachineDeps) {
         { type: 'history.rewound', entity, data: record },
         ...changes.map((data) => ({ type: 'history.change_dropped', entity, data }) as const),
       ];
-      const events = [...(isRecordable ? records : []), ...decideRepeats(views, restrictions, at)];
-      if (events.length > 0) log.append(events, context);
+      log.append([...records, ...decideRepeats(views, restrictions, at)], context);
     }
-    store(
-      open.flatMap((one) =>
-        one !== rewind ? one : isRecordable ? [] : { ...one, restrictions: [], kept: [] },
-      ),
-    );
+    store(open.filter((one) => one !== rewind));
   }
 
   return {

@@ -7,7 +7,6 @@ import { memoLast } from '../../../projections/desired/memo.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../../projections/views.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { isPartner } from './links.ts';
 
 export interface Pairing {
@@ -21,20 +20,13 @@ export interface Pairing {
   shareService(one: PeerId, other: PeerId): boolean;
 }
 
-/** A newcomer's version may arrive after its admission. Taking it for an older one would make every branch dial it. */
-const isCurrent = ({ agent_version }: PeerView): boolean =>
-  agent_version === undefined || supports(agent_version, 'sparseSessions');
-
 const idOf = ({ id }: PeerView): PeerId => id;
 
 function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[]): Pairing {
   const members = peers.filter(isPartner);
-  const hasReporter = members.some((one) => one.role === undefined && isCurrent(one));
-  // An older limited member expects an answer from everybody, so it keeps all its sessions.
+  const hasReporter = members.some((one) => one.role === undefined);
   const sparse = new Map(
-    members.flatMap((one) =>
-      hasReporter && one.role !== undefined && isCurrent(one) ? [[one.id, one]] : [],
-    ),
+    members.flatMap((one) => (hasReporter && one.role !== undefined ? [[one.id, one]] : [])),
   );
   const dense = members.map(idOf).filter((id) => !sparse.has(id));
   const bySite = Map.groupBy(

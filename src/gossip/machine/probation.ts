@@ -18,7 +18,6 @@ export function openProbation(
 ): Session {
   const session = newSession({
     peerId: party.peer_id,
-    version: party.version,
     side,
     keys,
     offset,

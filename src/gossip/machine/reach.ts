@@ -4,7 +4,6 @@ import { memoEach, memoLast } from '../../../projections/desired/memo.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import type { DataPlaneTry } from '../../engines/reach/contract.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import type { DataEndpoint, DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
@@ -84,9 +83,6 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
   const closedPorts = new WeakMap<Link, readonly ClosedPort[]>();
   const closedOf: Reach['closedOf'] = (link) => closedPorts.get(link) ?? [];
 
-  /** Older peers that were tested for the sake of this host's announced ports. */
-  const checked = new WeakSet<Link>();
-
   /** Traffic follows gossip to a hint. If that address is silent, it may find the recorded one, or the one before a wrong change. */
   const viewOf = (peer: PeerId) => {
     const view = views.peers.get(peer);
@@ -107,8 +103,6 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     return view && apiPortOf(view, host);
   };
   const endpointOf: Reach['endpointOf'] = (peer) => plane?.inUse?.(peer) ?? listed(peer)[0];
-  const isOlder = (peer: PeerId): boolean =>
-    !supports(views.peers.get(peer)?.agent_version, 'announcedPorts');
 
   /** `isWhole`: both directions were tried. */
   const note = (link: Link, found: Found, again: number, isWhole = true): void => {
@@ -117,9 +111,8 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     // The peer may have dialed this host at its inside port.
     const tunnels = [there.tunnel_port, here.tunnel_port, plane?.ports.tunnel_port];
     const isTunnel = (one: DataPort): boolean => !isTcp(one) && tunnels.includes(one.port);
-    const needsBoth = !isWhole || isOlder(link.peer);
-    const out = needsBoth ? found.out : missed(found.out, found.in, isTunnel);
-    const into = needsBoth ? found.in : missed(found.in, found.out, isTunnel);
+    const out = isWhole ? missed(found.out, found.in, isTunnel) : found.out;
+    const into = isWhole ? missed(found.in, found.out, isTunnel) : found.in;
     const before = closedOf(link);
     const closed = [
       ...out.map((port) => ({ ...port, direction: 'out' as const, host: there.host })),
@@ -153,7 +146,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     testing.set(link.peer, attempt);
     const startedAt = clock.monotonic();
     let theirs: Extract<Reply, { kind: 'reached' }> | undefined;
-    /** An agent from before this test refuses the question. */
+    /** The peer does not know this host's address yet, so it cannot try. */
     let deaf = false;
     /** The ports of an agent that has died look closed, too. */
     let isAlive = false;
@@ -186,9 +179,9 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
         return;
       }
       call(link, { kind: 'reach', token }, (result) => {
-        isAlive = result.ok || result.fault === 'invalid';
+        isAlive = result.ok;
         if (result.ok && result.reply.kind === 'reached') theirs = result.reply;
-        else deaf = theirs === undefined && (result.ok || result.fault === 'invalid');
+        else deaf = theirs === undefined && result.ok;
         clock.after(REACH_POLL, ask);
       });
     };
@@ -231,14 +224,6 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     tick() {
       const now = clock.monotonic();
       for (const [peer, { at }] of [...answering]) if (now - at > REACH_ANSWERING) endAnswering(peer);
-      // An older peer ignores announced ports, and only a test shows whether its own numbers arrive here.
-      const own = views.peers.get(identity.peerId);
-      for (const link of (own?.tproxy_port ?? own?.tunnel_port) === undefined ? [] : links.values()) {
-        if (link.state !== 'active' || checked.has(link) || !isOlder(link.peer)) continue;
-        checked.add(link);
-        if (due.has(link.peer)) continue;
-        test(link, () => {});
-      }
       for (const [peer, at] of [...due]) {
         if (now < at) continue;
         const link = links.get(peer);

@@ -2,7 +2,6 @@
  * Shortens the heartbeats of a pair at rest. A ping or pong that equals that of the session's last whole exchange travels as `{ again }`,
  * with the counter of that exchange. The channel expands it, so the machine sees every heartbeat whole.
  */
-import { supports } from '../../vocabulary/features.ts';
 import type { Reply, Request } from '../messages.ts';
 import type { Session } from '../sessions.ts';
 
@@ -20,8 +19,8 @@ interface Exchange {
 const isRepeatOf = (value: unknown, known: Exchange | undefined): known is Exchange =>
   known !== undefined && (value as Partial<Repeat> | null)?.again === known.counter;
 
-const exchangeOf = (session: Session, counter: number, ping: Request, pong: Reply): Exchange | undefined =>
-  pong.kind === 'pong' && pong.rest === true && supports(session.version, 'repeatedHeartbeats')
+const exchangeOf = (counter: number, ping: Request, pong: Reply): Exchange | undefined =>
+  pong.kind === 'pong' && pong.rest === true
     ? { counter, ping: JSON.stringify(ping), pong: JSON.stringify(pong) }
     : undefined;
 
@@ -46,7 +45,7 @@ export function createRepeats() {
             return JSON.parse(known.pong);
           }
           const reply = read(value);
-          own.exchange = reply && exchangeOf(session, counter, request, reply);
+          own.exchange = reply && exchangeOf(counter, request, reply);
           return reply;
         },
       };
@@ -62,7 +61,7 @@ export function createRepeats() {
         value: known ? (JSON.parse(known.ping) as unknown) : value,
         shorten(request: Request, reply: Reply): Reply | Repeat {
           if (known && known.pong === JSON.stringify(reply)) return { again: known.counter };
-          const exchange = exchangeOf(session, counter, request, reply);
+          const exchange = exchangeOf(counter, request, reply);
           if (exchange && counter > (answered.get(session)?.counter ?? 0)) answered.set(session, exchange);
           return reply;
         },

@@ -5,7 +5,7 @@ import type { Pairing } from './pairing.ts';
 
 /**
  * Saves the heartbeats of an idle pair. A ping proposes a rest and its pong agrees. The proposer then pings seldom, and the other peer
- * only answers. Agents before 1.6 neither propose nor agree, so they get every heartbeat.
+ * only answers.
  */
 export interface Rest {
   proposes(link: Link): boolean;

@@ -7,7 +7,6 @@ import { isIP } from 'node:net';
 import { isLimited } from '../../../projections/roles.ts';
 import type { Sighting } from '../../commands/contract.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { formatAddress, parseAddress, splitAddress } from '../../vocabulary/net/address.ts';
 import type { Request } from '../messages.ts';
 import { HANDSHAKE_TIMEOUT, retryUnreachable } from '../parameters.ts';
@@ -106,7 +105,7 @@ export function createSightings(deps: SightingsDeps, options: { readonly heartbe
     if (source === peer.address && peer.inside_address === undefined) return;
     const situation = `${session.id} ${peer.address} ${source}`;
     if (situation === watch.tried && clock.monotonic() < watch.retryAt) return;
-    if (!supports(session.version, 'natAddresses') || isIP(splitAddress(peer.address).host) === 0) return;
+    if (isIP(splitAddress(peer.address).host) === 0) return;
     if (situation !== watch.tried) watch.failures = 0;
     watch.tried = situation;
     watch.isTrying = true;

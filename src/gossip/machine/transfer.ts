@@ -13,22 +13,20 @@ export interface TransferDeps {
   readonly call: (link: Link, request: Request, done: (result: CallResult) => void) => void;
   /** The peer must not get the events of this origin now. */
   readonly withholds: (link: Link, origin: PeerId) => boolean;
-  readonly takesParts: (peer: PeerId) => boolean;
 }
 
 /** Moves whole transactions between two peers, in as many messages as they need. */
-export function createTransfer({ history, call, takesParts, withholds }: TransferDeps) {
+export function createTransfer({ history, call, withholds }: TransferDeps) {
   /** The beginning of a transaction that a peer is pushing, and of one whose pull failed. The next pull continues that. */
   const [pushed, pulled] = [new WeakMap<Link, Parts | undefined>(), new WeakMap<Link, Parts | undefined>()];
 
   function pack(link: Link, wants: Wants): Parcel {
-    const inParts = takesParts(link.peer);
     const batches = history.batches(
       wants.filter(([origin]) => !withholds(link, origin)),
-      inParts,
+      true,
     );
     const last = batches.at(-1)?.events.at(-1);
-    const more = inParts && last !== undefined && 'signature' in last && last.signature === null;
+    const more = last !== undefined && 'signature' in last && last.signature === null;
     return more ? { batches, more } : { batches };
   }
 

@@ -1,12 +1,10 @@
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { type PeerReason, peerReason } from '../../vocabulary/reasons/peer.ts';
 import type { Way } from '../contract.ts';
 import type { TransportFault } from '../failures.ts';
 import { heldEndpoint, splicedEndpoint } from '../held/endpoint.ts';
 import { leaveStandby, redialPause, requestTimeout, WAY_SEARCH, wayLifetime } from '../parameters.ts';
-import type { Sessions } from '../sessions.ts';
 import type { CallResult, Channel } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { withFormer } from './former-endpoints.ts';
@@ -29,8 +27,8 @@ export interface Ways {
   ): void;
   /** The peer has left spares of a new generation. */
   held(peer: PeerId): void;
-  /** Both agents know held connections. */
-  canHold(link: Link): boolean;
+  /** False for a machine without `MachineDeps.held`. */
+  readonly canHold: boolean;
   /** This host has a way of its own to the peer, or had one a moment ago. */
   isOpen(link: Link): boolean;
   reachedBy(link: Link): 'direct' | 'held' | 'member' | null;
@@ -43,7 +41,6 @@ export interface Ways {
 
 export interface WaysDeps {
   readonly machine: MachineDeps;
-  readonly sessions: Sessions;
   readonly channel: Channel;
   readonly links: ReadonlyMap<PeerId, Link>;
   readonly contact: (link: Link, done: () => void) => void;
@@ -67,7 +64,7 @@ export const wayThrough = (peer: PeerId, thirds: readonly PeerId[]): Way => ({
 });
 
 export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: number }): Ways {
-  const { links, sessions } = deps;
+  const { links } = deps;
   const { clock, random, views, held } = deps.machine;
   /** Requests under way, each with the step that repeats it. */
   const underWay = new Map<Link, Set<() => void>>();
@@ -77,9 +74,7 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
   const leaves = new WeakMap<Link, number>();
   const searches = new Map<Link, ((way: Way) => void)[]>();
 
-  const canHold = ({ peer }: Link): boolean =>
-    held !== undefined &&
-    supports(sessions.forSending(peer)?.version ?? views.peers.get(peer)?.agent_version, 'heldConnections');
+  const canHold = held !== undefined;
 
   const heldOf = (link: Link): string | undefined => {
     const generation = link.direct ? undefined : held?.generationOf(link.peer);
@@ -179,8 +174,8 @@ export function createWays(deps: WaysDeps, { heartbeat }: { readonly heartbeat: 
     if (thirds.length > 0) return wayThrough(link.peer, thirds);
     if (link.through.length > 0)
       return { by: 'none', fault: 'only limited members reach it, and requests do not pass through them' };
-    // A limited member that claims an old version must not have requests sent to an address of its choice.
-    return canHold(link) || isLimited(deps.machine.views, link.peer) ? undefined : { by: 'address' };
+    // A limited member must not have requests sent to an address of its choice.
+    return canHold || isLimited(deps.machine.views, link.peer) ? undefined : { by: 'address' };
   };
 
   const search = (link: Link): void => {

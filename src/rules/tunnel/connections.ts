@@ -21,7 +21,6 @@ import {
   loadMeta,
   loadPayload,
   lookupMap,
-  lookupSet,
   matchCtLabel,
   matchCtLabels,
   matchFamily,
@@ -33,7 +32,6 @@ import {
 import { queueTo } from '../../kernel/nft/queue.ts';
 import {
   accept,
-  devicesSet,
   dropRestoredMark,
   isOriginal,
   isReply,
@@ -50,7 +48,6 @@ import { TUNNELS } from './twins.ts';
 
 /** `kTrialSequence` of the relay. */
 const TRIAL_SEQUENCE = '41524354';
-const OLDER = 'without_tcp';
 
 export interface TrialQueue {
   readonly kind: NftQueueKind;
@@ -88,8 +85,6 @@ export const checkSyn = rule('a forwarded SYN', ...forwarded, ...matchSyn('=='),
 export const routeTrial = rule('a trial', ...isTrial, ...outOfTunnel, goTo('trial'));
 
 interface Connections {
-  /** The tunnels whose peers would send the replies unencrypted. */
-  readonly older: readonly number[];
   readonly trials: TrialQueue | undefined;
   /** For a packet of the relay. */
   readonly probe: readonly NftRule[];
@@ -97,7 +92,7 @@ interface Connections {
   readonly onward: readonly NftRule[];
 }
 
-export function compileConnections({ older, trials, probe, onward }: Connections): {
+export function compileConnections({ trials, probe, onward }: Connections): {
   readonly sets: readonly NftSet[];
   readonly chains: readonly NftChain[];
 } {
@@ -155,13 +150,10 @@ export function compileConnections({ older, trials, probe, onward }: Connections
               ),
             ]
           : []),
-        ...(older.length > 0
-          ? [rule('its peer takes no TCP', ...tunneled, loadMeta('oifname'), lookupSet(OLDER), drop)]
-          : []),
         rule('tunneled', ...tunneled, back),
         rule('its next packets would not find the tunnel', ...intoTunnel, ...isOurs, drop),
       ],
     },
   ];
-  return { sets: [devicesSet(OLDER, older), ...FAMILIES.map(tunneledMap)], chains };
+  return { sets: FAMILIES.map(tunneledMap), chains };
 }

@@ -188,7 +188,6 @@ export function tunnelTemplate(
       ? { kind: nftQueue, number: trialQueue }
       : undefined;
   const connections = compileConnections({
-    older: desired.iptun.peers.flatMap(({ mark, takes_no_tcp }) => (takes_no_tcp ? mark : [])),
     trials,
     probe: capturesTcp ? probeCaptured : [],
     onward: isHub ? throughHub.slice(-1) : [],

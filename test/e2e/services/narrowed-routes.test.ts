@@ -4,8 +4,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
-import { openLogReader } from '../../../events/log/log.ts';
-import { narrowedRoutesOfHost } from '../../../projections/narrowed-routes.ts';
 import { findingsOf, read } from '../scenes/answers.ts';
 import { applied } from '../scenes/barrier.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
@@ -216,8 +214,4 @@ t.test('a route chooses its traffic', { timeout: 400_000 }, async (t) => {
   await goes('without the guard', { [`tcp ${FILES} 22`]: 'direct' });
   t.match(await arctic('agent --load-guard'), { code: 0 });
   await goes('so does the saved guard', guarded);
-
-  const log = openLogReader({ path: join(member(0).agent.dataDir, 'arctic.db'), verify: 'tail' });
-  t.equal(narrowedRoutesOfHost(log), 'web/3, web/5', 'a downgrade finds the routes without an agent');
-  log.close();
 });

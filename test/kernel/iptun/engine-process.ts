@@ -171,7 +171,7 @@ async function answer(call: HostCall): Promise<unknown> {
     case 'configure':
       return engine?.configure(call.config);
     case 'review':
-      return engine?.review(new Map([[call.exit, true]]));
+      return engine?.review(new Set([call.exit]));
     case 'stats':
       return engine?.stats();
     case 'denyUdpFrames': {

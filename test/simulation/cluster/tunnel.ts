@@ -29,7 +29,7 @@ export function createTunnel(
   const totals = new Map<string, number>();
   const usage = createUsage();
   let config: TunnelConfig = { peers: [] };
-  let exits: ReadonlyMap<string, boolean> = new Map();
+  let exits: ReadonlySet<string> = new Set();
   let switched = () => {};
   let onLinks = '';
   let isEnded = false;

@@ -207,7 +207,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
       isOwn: (side === 'exit') === (options.exitOwns === true),
     }));
     const reports = ends[side].paths.reports('peer', now) ?? [];
-    return ends[side].standbys.judge('peer', { reports, standbys }, older ? 'older' : 'heard');
+    return ends[side].standbys.judge('peer', { reports, standbys }, 'heard');
   }
   function heartbeat(): void {
     const passes = (number: number) => linesOf(number).every((line) => now >= (line.deadUntil ?? 0));

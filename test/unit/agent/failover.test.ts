@@ -18,7 +18,7 @@ const [here, paris, rome] = [peer(1), peer(2), peer(3)];
 const APPLIED = { state: 'applied', reason: null } as const;
 
 /** `web` says direct and `mail` says reject; both lead to paris. */
-function createWorld({ answersProbes = true } = {}) {
+function createWorld() {
   const clock = new VirtualClock();
   const log = new MemoryLog();
   const history = new History();
@@ -32,7 +32,7 @@ function createWorld({ answersProbes = true } = {}) {
 
   const down = { tcp: new Set<string>(), udp: new Set<string>(), answering: new Set<string>() };
   const line = { probes: 0, passesOneIn: 1 };
-  const tunnels = [paris, rome].map((peerId) => ({ peerId, end: createSingle(answersProbes) }));
+  const tunnels = [paris, rome].map((peerId) => ({ peerId, end: createSingle() }));
   recurring(clock, 100, () => {
     for (const { peerId, end } of tunnels) {
       const passes = !down.udp.has(peerId);
@@ -64,13 +64,11 @@ function createWorld({ answersProbes = true } = {}) {
       review: () =>
         new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
     },
-    answersProbes: () => answersProbes,
     pathsTo: () => [],
     isPending: (plane) => pending.has(plane),
     tunnel: {
       review(exits) {
-        for (const { peerId, end } of tunnels)
-          end.role = exits.has(peerId) ? (answersProbes ? 'exit' : 'mute') : 'other';
+        for (const { peerId, end } of tunnels) end.role = exits.has(peerId) ? 'exit' : 'other';
       },
       onDoubt() {},
       stats: () => ({ port: 51_840, peers: tunnels.map(statsOf) }) as never,
@@ -180,19 +178,6 @@ t.test('heavy loss is no outage, but a block in one direction is', async (t) => 
     ['service.tunnel_down', 'service.tunnel_down', 'tunnel.passed_by'],
     'although the exit is still heard',
   );
-});
-
-t.test('the tunnel to an exit that answers no probes may lose two keepalives', async (t) => {
-  const { clock, web, down, stateOf, bypassed } = createWorld({ answersProbes: false });
-  down.udp.add(paris);
-  await clock.advance(76_000);
-  t.strictSame(bypassed(), { tcp: [], udp: [] });
-  await clock.advance(6_000);
-  t.strictSame(bypassed(), { tcp: [], udp: [paris] });
-  t.match(stateOf(web)?.status, {
-    tproxy: APPLIED,
-    iptun: { state: 'pending', reason: /UDP port 4500 of 192/ },
-  });
 });
 
 t.test('without its exit a service stops, and one with reject stays guarded', async (t) => {

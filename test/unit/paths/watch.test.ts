@@ -29,13 +29,10 @@ const report = (own: number, phase: Phase, carries = phase === 'up', more: Parti
   ...more,
 });
 
-function scene(agent_version = '1.7.0', own: object = {}, theirs: object = {}) {
+function scene(own: object = {}, theirs: object = {}) {
   const clock = new VirtualClock();
   const self = { id: 'site', membership: 'member', uplinks: ['wan1'], standby_uplinks: ['lte0'], ...own };
-  const peers = [
-    self,
-    { id: 'hub', membership: 'member', agent_version, ...theirs },
-  ] as unknown as PeerView[];
+  const peers = [self, { id: 'hub', membership: 'member', ...theirs }] as unknown as PeerView[];
   const world = {
     reports: [report(1, 'up'), report(2, 'up', false)],
     fault: null as UplinkFault | null,
@@ -162,7 +159,7 @@ t.test('a dead peer is no dead line, although its standby was last seen alive', 
 });
 
 t.test('a peer that has announced its stop blames no line, however long it takes', async (t) => {
-  const { world, during, states } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+  const { world, during, states } = scene({ uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
   await during(5_000, report(1, 'up'), report(2, 'up'));
   world.hasStopped = true;
   await during(8_000, report(1, 'down'), report(2, 'up'));
@@ -196,7 +193,6 @@ t.test('with two lines here and a standby there, only the dead line is blamed', 
     ],
   ] as const) {
     const { during, watch } = scene(
-      '1.7.0',
       { uplinks: ['wan1', 'wan2'], standby_uplinks: [] },
       { uplinks: ['dsl'], standby_uplinks: ['lte'] },
     );
@@ -208,7 +204,7 @@ t.test('with two lines here and a standby there, only the dead line is blamed', 
 });
 
 t.test("a standby's old failure blames no line after the far line has returned", async (t) => {
-  const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl', 'fibre'] });
+  const { during, watch } = scene({}, { uplinks: ['dsl', 'fibre'] });
   const path = (own: number, theirs: number, phase: Phase, sentBytes = 0) =>
     report(own, phase, own === 1 && phase === 'up', { number: pathNumber(own, theirs), sentBytes });
   const down = () =>
@@ -233,7 +229,7 @@ t.test("a standby's old lack of a protocol blames no line after the far line has
     ['tunnel', 'no_udp'],
     ['tcp', 'no_tcp'],
   ]) {
-    const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl', 'fibre'] });
+    const { during, watch } = scene({}, { uplinks: ['dsl', 'fibre'] });
     const path = (own: number, theirs: number, phase: Phase, sentBytes = 0) =>
       (['tcp', 'tunnel'] as const).map((transport) =>
         report(own, transport === lost ? phase : 'up', own === 1, {
@@ -257,7 +253,7 @@ t.test("a standby's old lack of a protocol blames no line after the far line has
 });
 
 t.test('a try of a standby proves nothing while the far line loses packets', async (t) => {
-  const { during, watch } = scene('1.8.0', {}, { uplinks: ['dsl'] });
+  const { during, watch } = scene({}, { uplinks: ['dsl'] });
   const isBlamed = async (active: Phase, standby: Phase, sentBytes = 0) => {
     await during(
       3_000,
@@ -275,11 +271,7 @@ t.test('a try of a standby proves nothing while the far line loses packets', asy
 });
 
 t.test('a line that only receives is no witness against the standby of a peer', async (t) => {
-  const { during, watch } = scene(
-    '1.7.0',
-    { standby_uplinks: [] },
-    { uplinks: ['dsl'], standby_uplinks: ['lte'] },
-  );
+  const { during, watch } = scene({ standby_uplinks: [] }, { uplinks: ['dsl'], standby_uplinks: ['lte'] });
   const path = (theirs: number, tcp: Phase, tunnel: Phase) =>
     [report(1, tcp), report(1, tunnel, false, { transport: 'tunnel' })].map((one) => ({
       ...one,
@@ -371,7 +363,7 @@ t.test('a dead path names the cause that was seen, and only a near cause blames 
     [{ isUnresolved: true }, 'silent', 'name', 'unknown'],
   ] as const)
     for (const other of ['up', 'down'] as const) {
-      const { during, watch, world } = scene('1.7.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+      const { during, watch, world } = scene({ uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
       await during(5_000, report(1, 'up'), report(2, 'up'));
       Object.assign(world, seen);
       await during(
@@ -395,8 +387,8 @@ t.test('a path that only the peer can open waits for its tunnel', async (t) => {
   t.strictSame(states(), ['carrying', 'down']);
 });
 
-t.test('a path that an older peer leaves untried is neither down nor in use', async (t) => {
-  const { during, states } = scene('1.6.0', { uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
+t.test('a path that is still untried is neither down nor in use', async (t) => {
+  const { during, states } = scene({ uplinks: ['wan1', 'wan2'], standby_uplinks: [] });
   t.strictSame(await during(160_000, report(1, 'up'), report(2, 'probing')), []);
   t.strictSame(states(), ['carrying', 'unknown']);
   await during(5_000, report(1, 'probing'), report(2, 'up'));
