@@ -3,7 +3,7 @@
  *
  *   node --import=tsx ops/bench/compare.ts [--scenes=clean,dsl] [--with=1.8.0] [--list]
  *
- * `--with` takes another release, or the `dist/cli/main.js` of another build. Needs root and `npm run build`. README.md has the method.
+ * `--with` takes the `dist/cli/main.js` of another build. Needs root and `npm run build`. README.md has the method.
  */
 import './lab-programs.ts';
 import { setMaxListeners } from 'node:events';
@@ -11,7 +11,7 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { ROOT } from '../lab/lab.ts';
-import { LAST_RELEASE, optimizedRelease, RELEASES } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease } from '../lab/release.ts';
 import { type Row, SCENES, type Scene } from './compare/scenes.ts';
 import { judge, type Round, type Verdict } from './compare/verdict.ts';
 import { choose, createSlots } from './lines/rounds.ts';
@@ -118,7 +118,7 @@ const cellsOf = ({ name, rounds, ratio, noise, fell }: Finding): string[] => [
   String(rounds.length),
 ];
 
-const release = RELEASES.find((version) => version === options.with);
+const release = options.with === LAST_RELEASE ? LAST_RELEASE : undefined;
 const [other = ''] = release === undefined ? [resolve(options.with)] : await optimizedRelease(release);
 installPrograms(
   Object.assign({}, ...scenes.flatMap(([, { rows }]) => rows.map(({ work }) => work.packages))),

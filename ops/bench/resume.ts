@@ -1,28 +1,20 @@
 /**
- * The price and the gain of connections that outlive their link, beside release 1.5.0. Needs root and `npm run build`; takes three
- * minutes once the release is built.
+ * The price of connections that wait out an outage, beside the last release. Needs root and `npm run build`.
  *
- *   node --import=tsx ops/bench/resume.ts [--rounds=7]
+ *   node --import=tsx ops/bench/resume.ts
  */
 import './lab-programs.ts';
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import { eventually } from '../../test/e2e/scenes/cluster.ts';
 import { arcticCommand } from '../lab/agent.ts';
-import { optimizedRelease } from '../lab/release.ts';
+import { LAST_RELEASE, optimizedRelease } from '../lab/release.ts';
 import { describeMachine } from './machine.ts';
-import { median, spread } from './statistics.ts';
 import { type Contender, createTcpLab, type TcpLab } from './tcp-lab.ts';
-import { scenes } from './tcp-works.ts';
 
-const ROUNDS = Number(parseArgs({ options: { rounds: { type: 'string', default: '7' } } }).values.rounds);
-if (!Number.isInteger(ROUNDS) || ROUNDS < 1) throw new Error('--rounds takes a whole number from 1');
-const WORKS = ['1-flow', '16-flows', 'connections'];
 const FLOWS = 1_000;
 const FAR = { rateMbit: 200, delayMs: 30 };
-/** The release resets connections after 30 s. */
 const OUTAGE_SECONDS = 15;
 const CUT = 'table inet cut { chain in { type filter hook prerouting priority -500; iifname wan0 drop; }; }';
 
@@ -46,32 +38,6 @@ function arcticOf({ contenders }: TcpLab): Contender {
   const found = contenders.find(({ name }) => name === 'arctic');
   if (found === undefined) throw new Error('the lab has no service');
   return found;
-}
-
-async function compareRates(programs: readonly (readonly string[])[]): Promise<void> {
-  const labs: TcpLab[] = [];
-  try {
-    for (const program of programs) labs.push(await createTcpLab([], undefined, ['tcp'], { program }));
-    const works = scenes(true).find(({ key }) => key === 'clean')?.works ?? [];
-    for (const work of works.filter(({ key }) => WORKS.includes(key))) {
-      const columns = labs.map((lab) => ({ lab, outcomes: [] as Awaited<ReturnType<typeof work.run>>[] }));
-      for (let round = 0; round < ROUNDS; round += 1)
-        for (const { lab, outcomes } of round % 2 === 0 ? columns : columns.toReversed())
-          outcomes.push(await work.run(lab, arcticOf(lab)));
-      for (const { name, unit, digits, read } of work.measures) {
-        const [before = [], now = []] = columns.map(({ outcomes }) => outcomes.map(read));
-        const ratio = median(now.map((one, round) => one / (before[round] ?? Number.NaN)));
-        printRow(
-          `${work.name}: ${name}, ${unit}`,
-          spread(before, digits),
-          spread(now, digits),
-          ratio.toFixed(2),
-        );
-      }
-    }
-  } finally {
-    for (const lab of labs) await lab.destroy();
-  }
 }
 
 /** The figures of one outage, by their titles. */
@@ -122,9 +88,8 @@ async function measureOutage(program: readonly string[]): Promise<Readonly<Recor
 
 // Sources that run through tsx would take more memory than the release.
 process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
-const [released, current] = [await optimizedRelease('1.5.0'), arcticCommand()];
-console.log(`${describeMachine()}\nload average before: ${loadavg()[0]?.toFixed(1)}; ${ROUNDS} rounds\n`);
-console.log('| figure | 1.5.0 | this tree | ratio |\n|---|---|---|---|');
-await compareRates([released, current]);
+const [released, current] = [await optimizedRelease(LAST_RELEASE), arcticCommand()];
+console.log(`${describeMachine()}\nload average before: ${loadavg()[0]?.toFixed(1)}\n`);
+console.log(`| figure | ${LAST_RELEASE} | this tree |\n|---|---|---|`);
 const [before, now] = [await measureOutage(released), await measureOutage(current)];
-for (const [title, figure] of Object.entries(now)) printRow(title, before[title] ?? '', figure, '');
+for (const [title, figure] of Object.entries(now)) printRow(title, before[title] ?? '', figure);

@@ -1,8 +1,8 @@
-/** `other-builds.ts NAME...` builds the releases and the package's architectures with these names, and fetches the package's Node. */
-import { RELEASES, releaseCommand } from '../lab/release.ts';
+/** `other-builds.ts NAME...` builds the last release and the package's architectures with these names, and fetches the package's Node. */
+import { LAST_RELEASE, releaseCommand } from '../lab/release.ts';
 import { hostBinaries, releaseBinaries } from '../package/binaries.ts';
 
-for (const version of RELEASES) if (process.argv.includes(version)) await releaseCommand(version);
+if (process.argv.includes(LAST_RELEASE)) await releaseCommand(LAST_RELEASE);
 hostBinaries();
 for (const architecture of ['x64', 'arm64'] as const)
   if (process.argv.includes(architecture)) releaseBinaries(architecture);

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
-import { LAST_RELEASE, RELEASES } from '../lab/release.ts';
+import { LAST_RELEASE } from '../lab/release.ts';
 import { storedCases } from './cases.ts';
 import { CHECKS } from './checks.ts';
 import { GATE_LIST } from './gate-list.ts';
@@ -21,7 +21,7 @@ export const BUILDS = {
   quick: undefined,
   slow: [LAST_RELEASE],
   gate: [LAST_RELEASE, 'x64', 'arm64'],
-  long: [...RELEASES, 'x64', 'arm64'],
+  long: [LAST_RELEASE, 'x64', 'arm64'],
 } as const;
 
 /** The files below test/ whose name ends so, as sorted paths from the root. */

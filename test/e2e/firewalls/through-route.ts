@@ -9,15 +9,10 @@ import { siteOf } from '../scenes/routed-site.ts';
 /** The relay keeps a verdict for 100 ms. */
 const VERDICT_EXPIRY_MS = 250;
 
-/** The ports that are open through the route although the kernel closes them. `program`: another `arctic` than this tree's. */
-export async function openedPorts(
-  t: Test,
-  seeds: number,
-  program?: readonly string[],
-): Promise<readonly string[]> {
+/** The ports that are open through the route although the kernel closes them. */
+export async function openedPorts(t: Test, seeds: number): Promise<readonly string[]> {
   const { lab, member } = await createCluster({
     forwardRules: 'skip',
-    ...(program && { programOf: async () => program }),
   });
   t.teardown(() => lab.destroy());
   const { sh, ask, serve, route, path } = siteOf(lab, member(0), member(1));

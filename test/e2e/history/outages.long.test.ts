@@ -1,6 +1,6 @@
 /**
  * A seed draws outages, flaps, crashes, power cuts and changes of networks. The history and each figure of the audit report must agree
- * with the test's own probes and capture. `AUDIT_RELEASE=1.10.0` runs that release, which fails.
+ * with the test's own probes and capture. `AUDIT_RELEASE=1.11.0` runs that release.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';

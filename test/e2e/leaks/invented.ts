@@ -1,6 +1,6 @@
 /**
  * Invents a site and its troubles from a seed, and searches the line for plaintext.
- * `LEAK_RELEASE=1.5.0` runs the search on that release.
+ * `LEAK_RELEASE=1.11.0` runs the search on that release.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';

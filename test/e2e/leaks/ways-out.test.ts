@@ -1,4 +1,4 @@
-/** The ways out that no route of a service shows: helpers, destination NAT and lost networks. `LEAK_RELEASE=1.8.0` tries a release. */
+/** The ways out that no route of a service shows: helpers, destination NAT and lost networks. `LEAK_RELEASE=1.11.0` tries a release. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';

@@ -1,6 +1,6 @@
 /**
  * Gives both gateways the rules of other programs, invented from a seed. The agents must carry the traffic, or say what happens to it.
- * `SILENT_RELEASE=1.6.0` runs the search on that release.
+ * `SILENT_RELEASE=1.11.0` runs the search on that release.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';

@@ -31,8 +31,6 @@ for (const release of releasesToTest())
       );
       for (const port of [70, 71]) await serve('exit', port);
       await route();
-      // An entry of 1.4.0 accepts the connection before it asks the exit.
-      const dropped = release === '1.4.0' ? 'ECONNRESET' : 'no answer';
-      t.same([await ask('10.91.3.1', 70), await ask('10.91.3.1', 71)], ['10.91.3.1', dropped]);
+      t.same([await ask('10.91.3.1', 70), await ask('10.91.3.1', 71)], ['10.91.3.1', 'no answer']);
     },
   );

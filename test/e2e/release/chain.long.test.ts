@@ -31,8 +31,7 @@ for (const release of releasesToTest())
       await leavesAt('east', 'hub', s.lanOf('hub').gateway);
       await leavesAt('west', 'hub', s.lanOf('hub').gateway);
       await leavesAt('hub', 'west', s.lanOf('west').gateway);
-      // A wide route of 1.4 captures the direct traffic to west's own LAN.
-      if (release !== '1.4.0') await leavesAt('east', 'west', lab.host('hub').address.ipv4);
+      await leavesAt('east', 'west', lab.host('hub').address.ipv4);
     };
     await t.resolves(delivered(), 'before the upgrade');
 

@@ -39,10 +39,7 @@ for (const release of releasesToTest())
       await compose('apply', file);
       await agree();
       const { position } = await get('/v1/timeline/head');
-      t.match(
-        (await compose('rollback')).stdout,
-        new RegExp(`undoes a change by ${release === '1.4.0' ? 'cli_' : 'exit-admin'}.*50 to remove`, 's'),
-      );
+      t.match((await compose('rollback')).stdout, /undoes a change by exit-admin.*50 to remove/s);
       await agree();
       t.same((await get('/v1/services')).services, []);
 

@@ -57,10 +57,5 @@ for (const release of releasesToTest())
     );
 
     const { stdout } = await lab.cli('exit', ['status', '--url', 'http://127.0.0.1:8080', '--token', token]);
-    t.match(
-      stdout,
-      release === '1.4.0'
-        ? /web: exit -> entry.*Changes and drift:\n {2}not available/s
-        : /web: exit -> entry.*network-team/s,
-    );
+    t.match(stdout, /web: exit -> entry.*network-team/s);
   });

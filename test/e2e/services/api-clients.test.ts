@@ -1,4 +1,4 @@
-/** Clients that reach the exit's own API through a service. API_CLIENTS_RELEASE=1.8.0 tries a release. */
+/** Clients that reach the exit's own API through a service. API_CLIENTS_RELEASE=1.11.0 tries a release. */
 import t from 'tap';
 import { CLIENT_NETWORK, SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';

@@ -1,6 +1,6 @@
 /**
  * Debian's network managers, with their default settings, configure the uplinks of an entry by DHCP. The service may go directly, so
- * a missing rule would show as readable packets. MANAGERS_RELEASE=1.7.0 tries a release, and MANAGERS=dhcpcd chooses among them.
+ * a missing rule would show as readable packets. MANAGERS_RELEASE=1.11.0 tries a release, and MANAGERS=dhcpcd chooses among them.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

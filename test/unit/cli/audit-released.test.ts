@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { releasedFiles } from '../../../fixtures/audit/make.ts';
 import { SIGNERS } from '../../../fixtures/histories/make.ts';
-import { RELEASES, RELEASES_BEFORE_1_8 } from '../../../ops/lab/release.ts';
+import { RELEASES } from '../../../ops/lab/release.ts';
 import { createHome } from './run-cli.ts';
 
 t.setTimeout(120_000);
@@ -34,7 +34,7 @@ for (const release of RELEASES)
         [],
         `${log}, without the license`,
       );
-    if (RELEASES_BEFORE_1_8.includes(release)) return;
+    if (RELEASES.indexOf(release) < RELEASES.indexOf('1.8.0')) return;
     const keys = Object.values(SIGNERS).map(({ publicKey }) => Buffer.from(publicKey).toString('base64'));
     const demand = [`--root-key=${keys.join()}`, '--witnesses=1', '--until=2025-01-01T00:00:40Z'];
     t.same(
