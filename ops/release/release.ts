@@ -21,6 +21,7 @@ function gather(): number {
   // Without the linters their check is skipped, and the gate accepts no skipped result.
   return (
     statusOf(process.execPath, 'ops/setup/prepare.mjs', 'lint') ||
+    statusOf('npm', 'run', '--silent', 'demo') ||
     statusOf('npm', 'test', '--silent', '--', '--gate', '--continue')
   );
 }

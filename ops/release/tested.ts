@@ -1,4 +1,5 @@
 /** The text of TESTED.txt: what the gate has proved for a commit, and what only the soak covers. */
+import { storedCases } from '../test/cases.ts';
 import { readInputs, treeFiles } from '../test/inputs.ts';
 import type { Result } from '../test/results.ts';
 import { historiesOf, newSeeds } from '../test/soak-choice.ts';
@@ -37,7 +38,9 @@ export function testedList(
   const inputsOf = readInputs(root, RUNNER_SETTINGS);
   const histories = historiesOf(record);
   const proved = new Set(proof.map(({ name }) => name));
-  const soaked = [...searches(sources).map(newSeeds), ...soakSuite(sources)]
+  const soaked = [
+    ...new Set([...storedCases(root), ...searches(sources).map(newSeeds), ...soakSuite(sources)]),
+  ]
     .filter((name) => !proved.has(name))
     .map((name) => {
       const last = histories.get(name)?.last;

@@ -1,4 +1,4 @@
-/** The stored cases: runs that have failed in the soak. The release gate replays each of them. */
+/** The stored cases: runs that have failed in the soak. Every soak replays them first. */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

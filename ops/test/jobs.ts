@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { createChildren } from './children.ts';
 import { COMPILED_VARIABLE, compiledPath } from './compile.ts';
-import { type Report, say, seconds } from './report.ts';
+import { type Report, seconds } from './report.ts';
 import { type Results, STOPPED } from './results.ts';
 import { createTapReader, type FileReport } from './tap-report.ts';
 import { tierOf } from './tiers.ts';
@@ -87,73 +87,45 @@ export function createJobs(options: JobOptions, { children, report, results }: D
   }
 
   /**
-   * Runs one process that prints a subtest for each file, and reports those that `counts` accepts. Its CPU time is divided by their
-   * durations. Gives the names that are left without a result.
+   * Runs one process that prints a subtest for each file. Its CPU time is divided by their durations. If the process ends early,
+   * the file that was running has failed, and the later ones get a new process.
    */
-  async function runTogether(
-    names: readonly string[],
-    argv: readonly string[],
-    variables: NodeJS.ProcessEnv,
-    counts: (outcome: FileReport) => boolean,
-  ) {
-    const { env, limit } = settingsOf(names[0] ?? '');
+  async function runTogether(names: readonly string[]): Promise<void> {
+    const { command, env, limit } = settingsOf(names[0] ?? '');
+    const files = names.map((name) => parseName(name).file);
+    const argv = command ? ['--import=tsx', ...command, ...files] : [compiledPath(compiled, BATCH_SCRIPT)];
     const all: FileReport[] = [];
     const reader = createTapReader((outcome) => all.push(outcome));
     const at = Date.now();
-    const { end, cpuMs } = await children.runNode(argv, { ...env, ...variables }, reader.line, limit);
+    const variables = { ...env, ...(!command && { ARCTIC_TEST_BATCH: files.join(' ') }) };
+    const { end, cpuMs } = await children.runNode(argv, variables, reader.line, limit);
     reader.end();
     const ms = Date.now() - at;
     const sum = all.reduce((total, { milliseconds }) => total + milliseconds + 1, 0);
-    const outcomes = names.map((name) => all.find(({ file }) => file.split(' ')[0] === parseName(name).file));
+    const outcomes = files.map((one) => all.find(({ file }) => file.split(' ')[0] === one));
     // A failure that no file owns, such as a late exception, may be that of any file.
     const isUnexplained = end !== 0 && outcomes.every((outcome) => outcome?.failed === 0);
     const left = names.filter((name, index) => {
       const outcome = outcomes[index];
-      if (outcome === undefined || isUnexplained || !counts(outcome)) return true;
+      if (outcome === undefined || isUnexplained || (outcome.failed > 0 && children.isStopped())) return true;
       const share = (outcome.milliseconds + 1) / sum;
       report.file(outcome, cpuMs * share);
       noteFile(name, outcome, Math.round(ms * share), Math.round(cpuMs * share));
       return false;
     });
-    return { left, end, ms };
-  }
-
-  /** A file can fail for the state that another one has left in the process, so only a failure alone counts. */
-  async function runBatch(files: readonly string[]): Promise<void> {
-    const argv = [compiledPath(compiled, BATCH_SCRIPT)];
-    const { left } = await runTogether(
-      files,
-      argv,
-      { ARCTIC_TEST_BATCH: files.join(' ') },
-      ({ failed }) => failed === 0,
-    );
-    if (left.length > 0 && !children.isStopped())
-      say(`alone ${left.join(', ')}: failed or did not finish in a batch`);
-    for (const file of left) if (!children.isStopped()) await runFile(file);
-  }
-
-  async function runOnSystem(names: readonly string[], command: readonly string[]): Promise<void> {
-    const argv = ['--import=tsx', ...command, ...names.map((name) => parseName(name).file)];
-    const { left, end, ms } = await runTogether(
-      names,
-      argv,
-      {},
-      ({ failed }) => failed === 0 || !children.isStopped(),
-    );
-    const [first, ...rest] = left;
-    if (first === undefined) return;
-    if (children.isStopped()) return noteStopped(first, ms);
-    const text = `${command.join(' ')} ended with ${end}`;
-    report.step(false, `${first}: ${text}`);
-    results.note({ name: first, inputs: inputsOf(first), passed: false, ms, cpuMs: 0 });
-    onFailure?.(first, text);
-    if (rest.length > 0) await runOnSystem(rest, command);
+    if (children.isStopped()) return left[0] === undefined ? undefined : noteStopped(left[0], ms);
+    const text = `its process ended with ${end}`;
+    for (const name of left.splice(0, isUnexplained ? left.length : 1)) {
+      report.step(false, `${name}: ${text}`);
+      results.note({ name, inputs: inputsOf(name), passed: false, ms, cpuMs: 0 });
+      onFailure?.(name, text);
+    }
+    if (left.length > 0) await runTogether(left);
   }
 
   function runTests(group: readonly string[]): Promise<void> {
     const [name = ''] = group;
-    const { command } = settingsOf(name);
-    return command ? runOnSystem(group, command) : group.length > 1 ? runBatch(group) : runFile(name);
+    return settingsOf(name).command || group.length > 1 ? runTogether(group) : runFile(name);
   }
 
   return { runCheck, runTests };

@@ -1,11 +1,11 @@
 /**
- * `npm run soak -- --minutes=N [PATH...]` searches for faults, in all tests or in those whose path begins so. It draws new seeds, and runs
- * the long files and the variants that have waited longest. It stores each failure in cases.txt, and then exits with 1.
+ * `npm run soak -- --minutes=N [PATH...]` searches for faults, in all tests or in those whose path begins so. It replays the stored cases, draws
+ * new seeds, and runs the long files and the variants that have waited longest. It stores each failure in cases.txt, and then exits with 1.
  * A soak of all tests for an hour or more first compares the speed with the last release.
  */
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
-import { CASES_FILE, storeCase } from './cases.ts';
+import { CASES_FILE, storeCase, storedCases } from './cases.ts';
 import { ROOT } from './checks.ts';
 import { treeFiles, withoutSettings } from './inputs.ts';
 import { say } from './report.ts';
@@ -25,7 +25,6 @@ const MAX_MINUTES = 30_000;
 
 const MINUTES_FOR_COMPARISON = 60;
 
-/** A lower speed is no stored case, because the gate runs no benchmark. */
 function keepsSpeed(): boolean {
   const run = (...argv: string[]): boolean =>
     spawnSync(process.execPath, argv, { cwd: ROOT, stdio: 'inherit' }).status === 0;
@@ -49,22 +48,26 @@ async function main(): Promise<boolean> {
     positionals.length === 0 || positionals.some((path) => name.startsWith(path));
   const sources = readSources(ROOT, treeFiles(ROOT));
   const [seeded, others] = [searches(sources).filter(isWanted), soakSuite(sources).filter(isWanted)];
-  if (seeded.length + others.length === 0)
+  const cases = storedCases(ROOT).filter(isWanted);
+  if (seeded.length + others.length + cases.length === 0)
     throw new Error(`it has no test below ${positionals.join(' or ')}.`);
   const queues: Queue[] = [
-    { share: 2, subjects: others },
+    { share: 2, subjects: others.filter((name) => !cases.includes(name)) },
     { share: 1, subjects: seeded.filter((file) => SIMULATED_CLUSTER.includes(file)).map(newSeeds) },
     { share: 1, subjects: seeded.filter((file) => !SIMULATED_CLUSTER.includes(file)).map(newSeeds) },
   ];
   const record = () => readResults(RESULTS_FILE);
   const lostSpeed = positionals.length === 0 && minutes >= MINUTES_FOR_COMPARISON && !keepsSpeed();
   const passed = await runTests({
-    names: [...seeded, ...others],
+    names: [...cases, ...seeded, ...others],
     environment: withoutSettings(process.env),
     ...(positionals.length === 0 && { builds: BUILDS.long }),
     search: {
       ms: minutes * 60_000,
-      names: (msLeft) => chooseRuns(queues, { random: Math.random, msLeft, record }),
+      *names(msLeft) {
+        yield* cases;
+        yield* chooseRuns(queues, { random: Math.random, msLeft, record });
+      },
     },
     onFailure(name, failure) {
       storeCase(ROOT, name, failure);

@@ -3,7 +3,6 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CACHE } from '../lab/cache.ts';
 import { LAST_RELEASE } from '../lab/release.ts';
-import { storedCases } from './cases.ts';
 import { CHECKS } from './checks.ts';
 import { GATE_LIST } from './gate-list.ts';
 import { readsWholeTree } from './inputs.ts';
@@ -32,12 +31,9 @@ export const filesOfTests = (root: string, ending: string): string[] =>
     .sort();
 
 export const gateSuite = (root: string): string[] => [
-  ...new Set([
-    ...CHECKS.map(({ name }) => name),
-    ...filesOfTests(root, '.test.ts').filter((file) => tierOf(file) !== 'long'),
-    ...GATE_LIST,
-    ...storedCases(root),
-  ]),
+  ...CHECKS.map(({ name }) => name),
+  ...filesOfTests(root, '.test.ts').filter((file) => tierOf(file) !== 'long'),
+  ...GATE_LIST,
 ];
 
 const testsOf = ({ tree }: Sources): string[] => tree.filter((file) => isTest(file) && !readsWholeTree(file));

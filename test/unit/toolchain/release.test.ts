@@ -57,7 +57,7 @@ t.test('TESTED.txt tells what the gate has proved from what only the soak covers
   ];
   const list = testedList(root, candidate, demandResults(root, record), record);
   t.match(list, `Arctic 2.1.0, commit ${sh(root, 'git rev-parse HEAD')}\n`);
-  t.match(list, '\n  on Linux 5.10: 4 passed, 4.0 min, 2.0 min of CPU\n');
+  t.match(list, '\n  long tier: 3 passed, 3.0 min, 1.5 min of CPU\n');
   t.match(list, '\n  with new seeds: 1 passed on this code\n');
   const [gate, soak] = list
     .split('\nRelease gate\n')[1]
@@ -70,6 +70,7 @@ t.test('TESTED.txt tells what the gate has proved from what only the soak covers
   t.strictSame(soak, [
     `${SEARCH} with new seeds\tpassed on this code\t2030-01-02`,
     'test/fuzz/b.test.ts\tpassed on other code\t2030-01-02',
+    `${GATEWAY} on Linux 5.10\tnever ran`,
     `${GATEWAY} on Linux 6.1\tfailed\t2030-01-02`,
     `${GATEWAY} on Linux 6.12\tnever ran`,
     `${GATEWAY} with sanitizers\tnever ran`,
@@ -93,7 +94,7 @@ t.test('the gate refuses a missing, failed, stale or narrowed result', async (t)
   refuses(all, everything);
 });
 
-t.test('the gate replays a stored case, which outdates no other test', async (t) => {
+t.test('TESTED.txt lists a stored case, which outdates no other test', async (t) => {
   const root = repository(t);
   const before = passes(root);
   for (const failure of ['seed 5001:\nlost', 'again']) storeCase(root, CASE, failure);
@@ -102,12 +103,12 @@ t.test('the gate replays a stored case, which outdates no other test', async (t)
     root,
     gateSuite(root).filter((name) => !name.startsWith('test/')),
   );
-  t.throws(() => demandResults(root, [...before, ...checks]), {
-    message: `this tree:\n  ${CASE}: never ran\n'`,
-  });
+  const record = [...before, ...checks, { ...passes(root, [CASE])[0], passed: false }];
+  const list = testedList(root, { version: '2.1.0', commit: '' }, demandResults(root, record), record);
+  t.match(list, `\nSoak\n${CASE}\tfailed\t2030-01-02\n`);
 });
 
-t.test("an edit of a test outdates its own variants, and not another test's", async (t) => {
+t.test('an edit of a test outdates no other test', async (t) => {
   const root = repository(t);
   const outdatedBy = (file) => {
     const before = passes(root);
@@ -117,7 +118,7 @@ t.test("an edit of a test outdates its own variants, and not another test's", as
     );
   };
   t.same(outdatedBy('test/unit/a.test.ts'), ['test/unit/a.test.ts']);
-  t.same(outdatedBy(GATEWAY), [GATEWAY, `${GATEWAY} on Linux 5.10`]);
+  t.same(outdatedBy(GATEWAY), [GATEWAY]);
   t.same(outdatedBy('CHANGELOG.md'), []);
 });
 
