@@ -1,7 +1,7 @@
 /** The text of TESTED.txt: what the gate has proved for a commit, and what only the soak covers. */
 import { storedCases } from '../test/cases.ts';
 import { readInputs, treeFiles } from '../test/inputs.ts';
-import type { Result } from '../test/results.ts';
+import { type Result, STOPPED } from '../test/results.ts';
 import { historiesOf, newSeeds } from '../test/soak-choice.ts';
 import { isTest, readSources } from '../test/sources.ts';
 import { RUNNER_SETTINGS, searches, soakSuite } from '../test/suite.ts';
@@ -43,7 +43,9 @@ export function testedList(
   ]
     .filter((name) => !proved.has(name))
     .map((name) => {
-      const last = histories.get(name)?.last;
+      // The history of a search includes its stored cases.
+      const last =
+        histories.get(name)?.last ?? record.findLast((one) => one.name === name && one.inputs !== STOPPED);
       const [current, other, failed, never] = STATES;
       if (last === undefined) return { name, state: never, day: '' };
       const state = !last.passed ? failed : last.inputs === inputsOf(last.name) ? current : other;
