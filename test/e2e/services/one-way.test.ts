@@ -4,8 +4,8 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { applied } from './scenes/barrier.ts';
-import { createCluster, eventually, type TestCluster } from './scenes/cluster.ts';
+import { applied } from '../scenes/barrier.ts';
+import { createCluster, eventually, type TestCluster } from '../scenes/cluster.ts';
 
 const SIZE = 8 * 1024 * 1024;
 

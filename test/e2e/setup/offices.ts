@@ -24,13 +24,13 @@ export interface Gateways {
 export const started = (one: LabProcess) =>
   eventually('it starts', async () => one.output().startsWith('ready\n') && one);
 
-export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Promise<void> {
-  const three = OFFICES.slice(0, 3);
-  const hostsAt = (office: string) => [office, lanHostOf(OFFICES, office)];
+/** Puts the branches behind NAT, and starts servers at every office and a capture at their provider. */
+export async function watchOffices(t: Test, lab: Lab, all: readonly string[], enter?: Gateways['enter']) {
+  const hostsAt = (office: string) => [office, lanHostOf(all, office)];
   const addressesOf = (host: string) =>
     lab.host(host).interfaces.flatMap(({ name, ipv4, ipv6 }) => (name === 'wan0' ? [] : [ipv4, ipv6]));
   const traffic = (host: string, ...argv: string[]) => [
-    ...((OFFICES.includes(host) && gateways.enter?.(host)) || []),
+    ...((all.includes(host) && enter?.(host)) || []),
     ...TRAFFIC,
     ...argv,
   ];
@@ -66,13 +66,23 @@ export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Pro
       ),
     );
 
-  await createNat(lab, OFFICES).setLines({ paris: 'cgnat', rome: 'cgnat', oslo: 'cgnat' });
-  await Promise.all(OFFICES.flatMap(hostsAt).map(serve));
-  const lans = OFFICES.flatMap(addressesOf).map((one) => one.replace(/\.1$/, '.0/24').replace(/:1$/, ':/64'));
+  await createNat(lab, all).setLines(Object.fromEntries(all.slice(1).map((one) => [one, 'cgnat'])));
+  await Promise.all(all.flatMap(hostsAt).map(serve));
+  const lans = all.flatMap(addressesOf).map((one) => one.replace(/\.1$/, '.0/24').replace(/:1$/, ':/64'));
   const capture = await started(lab.spawn('core', [...TRAFFIC, 'capture', ...lans]));
   await probe('client', ['paris'], 0.5);
   t.match(capture.output(), /10\.91\.1\.2 10\.91\.3\.2/, 'without Arctic, the provider sees the addresses');
+  return { hostsAt, addressesOf, servers, serve, probe, allReach, capture };
+}
 
+export async function connectOffices(t: Test, lab: Lab, gateways: Gateways): Promise<void> {
+  const three = OFFICES.slice(0, 3);
+  const { hostsAt, addressesOf, servers, serve, probe, allReach, capture } = await watchOffices(
+    t,
+    lab,
+    OFFICES,
+    gateways.enter,
+  );
   const page = blocksOf('quick-start.md');
   async function setUp(office: string, line: string): Promise<string> {
     const person = gateways.type(office, line);
