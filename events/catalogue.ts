@@ -142,7 +142,7 @@ type WhenLimited = 'fact' | 'credential' | 'joining' | 'record';
 
 /**
  * Everything that can happen. One row a type: its stream, its current version, the schema of its data and a one-line
- * meaning from which the documentation is generated. Older versions are lifted by `upcast.ts` on read.
+ * meaning from which the documentation is generated.
  */
 const row = <S extends Stream, D>(
   stream: S,

@@ -5,7 +5,6 @@ import { EventIdField, HlcField, PeerIdField } from './catalogue/fields.ts';
 import { CATALOGUE, type EventType, isKnownType } from './catalogue.ts';
 import type { Actor, AnyEvent, Stream } from './envelope.ts';
 import { canonicalJson } from './proof/canonical.ts';
-import { upcast } from './upcast.ts';
 
 /** Largest canonical data of one event, bytes. A page of 50 differences with their texts takes about 120 KiB. */
 export const MAX_DATA_BYTES = 256 * 1024;
@@ -130,10 +129,8 @@ export function dataFaults(
     return [{ pointer: '/data', message: `has ${bytes} bytes; at most ${MAX_DATA_BYTES} are allowed` }];
   }
   if (!isKnownType(type) || version > CATALOGUE[type].version) return [];
-  const lifted = upcast(type, version, data as Readonly<Record<string, unknown>>);
-  if (lifted === undefined)
-    return [{ pointer: '/version', message: `${type} never had a version ${version}` }];
-  return faults(CATALOGUE[type].schema, lifted, '/data');
+  if (version < 1) return [{ pointer: '/version', message: `${type} never had a version ${version}` }];
+  return faults(CATALOGUE[type].schema, data, '/data');
 }
 
 /** The stream a type belongs to; undefined for a type we do not know. */

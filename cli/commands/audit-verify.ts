@@ -59,10 +59,8 @@ async function verifiedReport(
       `--against needs a full export, but ${full.path} is filtered. Export again without filters.`,
     );
   const rows = await reportRowsOf(path);
-  if (rows === undefined) {
-    const what = 'the file is not a report: it does not begin with the column names';
-    return { ...full, path, sound: false, faults: [{ line: 1, what }], faultCount: 1 };
-  }
+  if (typeof rows === 'string')
+    return { ...full, path, sound: false, faults: [{ line: 1, what: rows }], faultCount: 1 };
   const report = await checkReport(rows, { header, pinned, read: () => linesOf(full.path) }, period);
   const { faults, summary } = report;
   const sound = faults.length === 0;
@@ -119,8 +117,7 @@ function partOf({ path: file, report, header, covers }: Verdict): Part {
   throw new Failure(
     EXIT.general,
     `cannot check for gaps between the files, because ${file} does not state its time range. The ` +
-      'file itself verifies. To record the time range, export the report again with --annotate or ' +
-      '--after.',
+      'file itself verifies. To record the time range, export the report again.',
   );
 }
 

@@ -10,10 +10,9 @@ import { readSummary, SUMMARY_TYPE } from '../../src/audit/report-summary.ts';
 import { containsLicense } from '../../src/audit/selection.ts';
 import { continuationOf, expectSameCluster, sameSubset } from '../../src/audit/series.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Failure, Refusal, systemReason, usageFailure } from '../failure.ts';
+import { connectionFailure, Failure, systemReason, usageFailure } from '../failure.ts';
 import { previousPart } from '../files/audit-files.ts';
 import { mebibytes, type Report, withProgress } from '../output/progress.ts';
 import { printable } from '../output/terminal.ts';
@@ -37,7 +36,6 @@ interface Wanted extends Range {
   readonly actor: string | undefined;
   readonly format: Format;
   readonly without_license?: true;
-  readonly annotate?: true;
   readonly concise?: true;
   readonly with_witnesses?: true;
   readonly after?: readonly ChainEnd[];
@@ -54,32 +52,16 @@ async function agentSource(context: Context): Promise<Source> {
   const client = await context.hostClient();
   return {
     find: findOn(client),
-    async open({ types, after, ...query }) {
-      try {
-        return await client.open('/v1/audit', {
-          query: {
-            // The agent's default omits the license.
-            ...(query.format !== 'report' && { without_license: false }),
-            ...query,
-            type: types?.join(','),
-          },
-          body: after && { after },
-        });
-      } catch (error) {
-        if (!(error instanceof Refusal)) throw error;
-        const unknown =
-          after && [404, 405].includes(error.status)
-            ? 'after'
-            : ['concise', 'annotate', 'with_witnesses'].find((name) =>
-                error.details.some(({ pointer }) => pointer.endsWith(name)),
-              );
-        if (unknown === undefined) throw error;
-        throw new Failure(
-          EXIT.general,
-          `this agent is too old for --${unknown.replace('_', '-')}. Upgrade it, connect to a newer member, or read its database with --db.`,
-        );
-      }
-    },
+    open: ({ types, after, ...query }) =>
+      client.open('/v1/audit', {
+        query: {
+          // The agent's default omits the license.
+          ...(query.format === 'report' ? { annotate: true } : { without_license: false }),
+          ...query,
+          type: types?.join(','),
+        },
+        body: after && { after },
+      }),
     close() {},
   };
 }
@@ -88,6 +70,7 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
   const [
     { openLogReader },
     { exportAudit },
+    { exportReport },
     { expectTypes },
     { createChanges },
     { directoryOf },
@@ -96,6 +79,7 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
   ] = await Promise.all([
     import('../../events/log/log.ts'),
     import('../../src/audit/export.ts'),
+    import('../../src/audit/report.ts'),
     import('../../events/wanted-types.ts'),
     import('../../projections/history/change.ts'),
     import('../../projections/history/directory.ts'),
@@ -113,7 +97,6 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
       types = null,
       actor = null,
       format,
-      annotate,
       after,
       with_witnesses,
       ...rest
@@ -125,16 +108,10 @@ async function fileSource(path: string, keyPath: string | undefined, now: number
       if (types !== null) expectTypes(types, log);
       if (after !== undefined) expectSameCluster(log, after);
       const filter = { since, until, types, actor, ...rest, ...(after && ({ continued: true } as const)) };
-      const annotator = annotate && annotatorOf(log);
-      return exportAudit(log, createChanges(), {
-        format,
-        filter,
-        after,
-        annotator,
-        exportedAtMs: now,
-        seal: key,
-        witnesses: with_witnesses,
-      });
+      const options = { format, filter, after, exportedAtMs: now, seal: key, witnesses: with_witnesses };
+      return format === 'report'
+        ? exportReport(log, createChanges(), annotatorOf(log), options)
+        : exportAudit(log, createChanges(), options);
     },
     close: () => log.close(),
   };
@@ -150,7 +127,7 @@ interface End {
   readonly extent: Extent | undefined;
 }
 
-/** Judges an export by its end; undefined if it broke off. A plain report has no trailer: the transport reports a break. */
+/** Judges an export by its end; undefined if it broke off. */
 function endOf(tail: string, format: Format): End | undefined {
   const lines = tail.trimEnd().split(/\r?\n/);
   if (format === 'report') {
@@ -159,7 +136,7 @@ function endOf(tail: string, format: Format): End | undefined {
       ({ row }) => row ?? [],
     );
     const extent = readSummary(rows.filter(({ Type }) => Type === SUMMARY_TYPE))?.summary;
-    return { empty: rows.every(({ Type }) => Type.startsWith('report.')), extent };
+    return extent && { empty: rows.every(({ Type }) => Type.startsWith('report.')), extent };
   }
   const [before, last] = [lines.at(-2), lines.at(-1)].map(
     (line = '') =>
@@ -300,22 +277,7 @@ async function continuing(context: Context, file: string, asked: Wanted): Promis
     ...continuationOf(previous),
     types: subset.types ?? undefined,
     actor: subset.actor ?? undefined,
-    ...(asked.format === 'report' && { annotate: true }),
   };
-}
-
-/** A plain report has no place for the silent members and for losses outside its filter, so an empty export names them. */
-async function extentUpTo(source: Source, until: string): Promise<Extent | undefined> {
-  const nothing = {
-    since: '9'.repeat(15),
-    until,
-    types: undefined,
-    actor: undefined,
-    format: 'jsonl',
-    without_license: true,
-  } as const;
-  const nowhere: Sink = { write: async () => {}, finish() {}, abandon() {} };
-  return (await copy(await source.open(nothing), nowhere, 'jsonl', () => {})).extent;
 }
 
 export const exportHistory: Run = async (context, input) => {
@@ -352,8 +314,7 @@ export const exportHistory: Run = async (context, input) => {
       format,
       // A report never has the license.
       ...(format !== 'report' && !input.flag('with-license') && { without_license: true }),
-      ...(input.flag('annotate') && { annotate: true }),
-      ...(input.flag('concise') && { annotate: true, concise: true }),
+      ...(input.flag('concise') && { concise: true }),
       ...(input.flag('with-witnesses') && { with_witnesses: true }),
     };
     const wanted = after === undefined ? asked : await continuing(context, after, asked);
@@ -368,28 +329,13 @@ export const exportHistory: Run = async (context, input) => {
       terminal.note(
         `Warning: the export is empty: no event matches${after === undefined ? '' : ` after ${after}`}${rangeText(range)}.${emptyHint(asked)}`,
       );
-    const isPlain = format === 'report' && extent === undefined;
-    const isFiltered = (range.since ?? range.until ?? asked.types ?? asked.actor) !== undefined;
-    const stated = isPlain && isFiltered ? await extentUpTo(source, range.until ?? '1') : extent;
-    for (const line of stated === undefined ? [] : extentLines(stated)) terminal.note(line);
-    for (const line of lossLines(stated?.losses ?? [], 'this host')) terminal.note(line);
-    if (isPlain)
-      terminal.note(
-        'Note: with --annotate, the report would also list bypassed traffic, rejected traffic and conflicting changes. An annotated report can also be checked for completeness. With --concise, it also describes the events of newer versions in words.',
-      );
-    else if (extent === undefined && range.since !== undefined && !isPosition(range.since))
-      terminal.note(
-        'Warning: this export may omit changes that reached this host late, because the agent is too old to include them. Upgrade it, or read its database with --db.',
-      );
+    for (const line of extent === undefined ? [] : extentLines(extent)) terminal.note(line);
+    for (const line of lossLines(extent?.losses ?? [], 'this host')) terminal.note(line);
     if (license) terminal.note('Warning: this export contains the license, so keep it secret.');
   } finally {
     source.close();
   }
-  if (
-    path !== undefined &&
-    key === undefined &&
-    (format !== 'report' || input.flag('annotate') || input.flag('concise') || after !== undefined)
-  )
+  if (path !== undefined && key === undefined)
     terminal.note(
       'Note: this export is not sealed (signed), so someone could remove events from it unnoticed. To seal it, add --key peer.key or export from the running agent.',
     );

@@ -1,4 +1,5 @@
 /** Reads and verifies the files of `audit export`. */
+import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { createChanges } from '../../projections/history/change.ts';
@@ -11,7 +12,7 @@ import { Failure, systemReason, usageFailure } from '../failure.ts';
 import { mebibytes, type Report } from '../output/progress.ts';
 import { type Lines, readLines } from './line-reader.ts';
 
-/** The column names of a report fit into so many bytes, in any encoding. */
+/** The column names of a report fit into so many bytes. */
 const HEAD = 1_024;
 
 async function* bytesOf(path: string): AsyncGenerator<Uint8Array> {
@@ -64,13 +65,14 @@ export async function verifyFile(
   return isReport ? undefined : verifier.finish();
 }
 
-/** Undefined if the file is no report. */
-export async function reportRowsOf(path: string): Promise<Iterable<ReadRow> | undefined> {
-  try {
-    return readReport(await buffer(bytesOf(path)));
-  } catch (error) {
+/** The rows of a report, or the reason why the file has none. */
+export async function reportRowsOf(path: string): Promise<Iterable<ReadRow> | string> {
+  const bytes = await buffer(bytesOf(path)).catch((error: unknown) => {
     throw unreadable(path, error);
-  }
+  });
+  if (!isUtf8(bytes))
+    return 'the file is not in UTF-8. If a spreadsheet program has saved it, use the original file, or save it as "CSV UTF-8"';
+  return readReport(bytes) ?? 'the file is not a report: it does not begin with the column names';
 }
 
 /** The range of the export that `--after` names. */
@@ -84,13 +86,12 @@ export async function previousPart(file: string, show: Report): Promise<Part> {
       EXIT.general,
       `--after: ${file} does not verify, so Arctic cannot tell where it ends. To list the faults, run 'arctic audit verify ${file}'.`,
     );
-  const rows = [...((await reportRowsOf(file)) ?? [])].flatMap(({ row }) =>
-    row?.Type === SUMMARY_TYPE ? [row] : [],
-  );
+  const read = await reportRowsOf(file);
+  if (typeof read === 'string') throw usageFailure(`--after: cannot use ${file}, because ${read}.`);
+  const rows = [...read].flatMap(({ row }) => (row?.Type === SUMMARY_TYPE ? [row] : []));
   const summary = readSummary(rows)?.summary;
   if (summary !== undefined) return { file, ...summary };
   throw usageFailure(
-    `--after: the report ${file} has no intact summary, so Arctic cannot tell where it ends. Give a ` +
-      'report that was written with --annotate, or a full export of the same time range.',
+    `--after: the report ${file} has no intact summary, so Arctic cannot tell where it ends. Give a full export of the same time range.`,
   );
 }

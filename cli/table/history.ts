@@ -320,7 +320,7 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'FILE',
           summary:
-            'Start where an earlier export ended, and use the same filter. FILE is the earlier export, or a report that was exported with --annotate.',
+            'Start where an earlier export ended, and use the same filter. FILE is the earlier export or report.',
           completes: 'file',
         },
         UNTIL,
@@ -331,20 +331,18 @@ export const AUDIT: Group = {
           type: 'text',
           value: 'FORMAT',
           summary:
-            "'jsonl' (default) and 'csv' include hashes and signatures. 'report' is a human-readable CSV.",
+            "'jsonl' (default) and 'csv' include hashes and signatures. 'report' is a human-readable CSV, which also lists the periods in which Arctic did not carry traffic, and conflicting changes.",
           choices: ['jsonl', 'csv', 'report'],
         },
         {
           name: 'annotate',
           type: 'boolean',
-          summary:
-            'Write a CSV report with extra information: the time range that the report covers, the periods in which Arctic did not carry traffic, and any conflicting changes.',
+          summary: 'The same as --format report.',
         },
         {
           name: 'concise',
           type: 'boolean',
-          summary:
-            'Write a CSV report like the one from --annotate, but omit routine events. Verifying this report requires Arctic 1.9 or later.',
+          summary: 'Write a CSV report without routine events.',
         },
         {
           name: 'with-license',

@@ -84,8 +84,6 @@ export interface Cut {
 export interface PageOptions {
   /** Newest first. */
   readonly reverse?: boolean;
-  /** Data in the version it was hashed in, not lifted to the current one: for export and verification. */
-  readonly asWritten?: boolean;
 }
 
 export interface Snapshot {

@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import type { AnyEvent } from '../envelope.ts';
 import { blocksEnd } from './blocks.ts';
 import type { RowQueries } from './row-queries.ts';
-import { COLUMNS, type EventRow, eventAsWritten, type Statement } from './rows.ts';
+import { COLUMNS, type EventRow, eventOf, type Statement } from './rows.ts';
 
 /**
  * What events are looked up by, apart from their position. It is derived from `events`, can be built again at any time, and
@@ -77,7 +77,7 @@ export function createKeyWriter(
         position,
         CATCH_UP,
       )
-      .map((row) => keyOf(eventAsWritten(row)));
+      .map((row) => keyOf(eventOf(row)));
   let pending = after(keysEnd(queries));
   while (pending.length >= KEYS_BATCH) {
     const keys = pending;

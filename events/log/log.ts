@@ -27,7 +27,7 @@ import { lockLog } from './lock.ts';
 import { chainTerms, createReads, vectorOf } from './read.ts';
 import { examineBatch } from './receive.ts';
 import { createRowQueries, metaOf, type RowQueries, rememberEnds } from './row-queries.ts';
-import { eventAsWritten, eventOf, rowOf } from './rows.ts';
+import { eventOf, rowOf } from './rows.ts';
 import { openDatabase, openDatabaseReadOnly } from './schema.ts';
 import { createStore, type Transaction } from './store.ts';
 import { createSubscribers } from './subscribers.ts';
@@ -300,7 +300,7 @@ function createLog(opened: Opened, deps: LogDeps): Log {
           order: 'seq',
           limit: 1,
         });
-        return row && eventAsWritten(row);
+        return row && eventOf(row);
       };
       const outcome = yield* examineBatch(head, key, batch, { hlc, held });
       if (outcome.kind !== 'fresh') return outcome;

@@ -19,7 +19,7 @@ import { damaged } from './errors.ts';
 import { readHeads } from './heads.ts';
 import { countOf, countTypes, type KeyTerm, type Lookup, lookUp, originsOf } from './keys.ts';
 import type { RowQueries } from './row-queries.ts';
-import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from './rows.ts';
+import { COLUMNS, type EventRow, eventOf, isIntact } from './rows.ts';
 import { createTimes } from './times.ts';
 
 /**
@@ -38,9 +38,9 @@ export function createReads(
   path: string,
   own: Pick<LogReader, 'origin' | 'head'>,
 ): Reads & { learn(events: readonly StoredEvent[]): void } {
-  const decode = (row: EventRow, asWritten: boolean): AnyEvent => {
+  const decode = (row: EventRow): AnyEvent => {
     if (!isIntact(row)) throw damaged(path, 'the stored row does not match its checksum', row[0]);
-    return asWritten ? eventAsWritten(row) : eventOf(row);
+    return eventOf(row);
   };
 
   /** Positions have no holes, so a hole in an unfiltered page is a row the file has lost. */
@@ -106,8 +106,7 @@ export function createReads(
   }
 
   function* stored(filter: ReadFilter, options: PageOptions = {}): IterableIterator<readonly StoredEvent[]> {
-    for (const rows of rowPages(filter, options.reverse === true))
-      yield rows.map((row) => decode(row, options.asWritten === true));
+    for (const rows of rowPages(filter, options.reverse === true)) yield rows.map(decode);
   }
 
   /** Every page but the last is full, because readers take the first page for the first so many events. */
@@ -118,7 +117,7 @@ export function createReads(
     for (const rows of rowPages(filter, options.reverse === true, evidence.size > 0)) {
       const { check } = currentGate();
       for (const row of rows) {
-        const entry = check(decode(row, false));
+        const entry = check(decode(row));
         if (isChecked(entry)) page.push(entry);
         else evidence.add(entry.position);
       }
@@ -167,11 +166,11 @@ export function createReads(
     },
     get(id: EventId) {
       const [row] = lookUp(queries, { terms: [['id', '= ?', id]], limit: 1 });
-      return row && decode(row, false);
+      return row && decode(row);
     },
     chain: (origin, stream, fromSeq, limit) =>
       lookUp(queries, { terms: chainTerms(origin, stream, '>= ?', fromSeq), order: 'seq', limit }).map(
-        (row) => decode(row, false),
+        decode,
       ),
     chainRows: (origin, stream, fromSeq, limit) =>
       intact(lookUp(queries, { terms: chainTerms(origin, stream, '>= ?', fromSeq), order: 'seq', limit })),
@@ -181,7 +180,7 @@ export function createReads(
       while (true) {
         const terms = chainTerms(origin, 'config', '>= ?', from);
         const rows = lookUp(queries, { terms, order: 'seq', limit: Math.max(1, maxEvents) });
-        for (const row of rows) events.push(decode(row, true));
+        for (const row of rows) events.push(decode(row));
         const end = events.findLastIndex((event) => event.signature !== null);
         if (end >= 0 || rows.length === 0) return events.slice(0, end + 1);
         if (inParts) return events;

@@ -1,6 +1,5 @@
 import { crc32 } from 'node:zlib';
 import type { AnyEvent } from '../envelope.ts';
-import { upcast } from '../upcast.ts';
 
 /** Columns of `events` in the order every statement uses. */
 export const COLUMNS = 'position, recorded_at_ms, checksum, body, hash, signature';
@@ -64,20 +63,9 @@ export function rowOf(event: AnyEvent, body: string, recordedAtMs: number): Even
   return row;
 }
 
-/** The event as it was written and hashed: its data may be of an older version. */
-export const eventAsWritten = (row: EventRow): AnyEvent => {
-  const body = JSON.parse(row[3]);
-  return build(row, body, body.data);
-};
-
-/** The event with its data lifted to the current version; `version` and `hash` stay those of the written form. */
-export const eventOf = (row: EventRow): AnyEvent => {
-  const body = JSON.parse(row[3]);
-  return build(row, body, upcast(body.type, body.version, body.data) ?? body.data);
-};
-
 /** What was checked on the way in is trusted on the way out: this is the one place where a row becomes a typed event. */
-function build(row: EventRow, body: AnyEvent, data: unknown): AnyEvent {
+export function eventOf(row: EventRow): AnyEvent {
+  const body: AnyEvent = JSON.parse(row[3]);
   return {
     id: body.id,
     position: row[0],
@@ -90,7 +78,7 @@ function build(row: EventRow, body: AnyEvent, data: unknown): AnyEvent {
     entity: body.entity,
     actor: body.actor,
     correlation_id: body.correlation_id,
-    data,
+    data: body.data,
     prev_hash: body.prev_hash,
     hash: row[4],
     signature: row[5],

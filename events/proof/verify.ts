@@ -12,7 +12,7 @@ import { chainKey, readHeads } from '../log/heads.ts';
 import { createKeyChecks, type KeyChecks, keysEnd, lookUp } from '../log/keys.ts';
 import { chainTerms, PAGE_SIZE } from '../log/read.ts';
 import { createRowQueries, type RowQueries } from '../log/row-queries.ts';
-import { COLUMNS, type EventRow, eventAsWritten, eventOf, isIntact } from '../log/rows.ts';
+import { COLUMNS, type EventRow, eventOf, isIntact } from '../log/rows.ts';
 import { openDatabaseReadOnly } from '../log/schema.ts';
 import { type ChainHead, GENESIS_HASH, hashPreimage, linkFault, verifyTransaction } from './chain.ts';
 import { publicKeyObject } from './ed25519.ts';
@@ -232,7 +232,7 @@ function verifyTail(queries: RowQueries, path: string): LogFault | undefined {
     due += 1;
     const fault = rowFault(row, seen, { pinned, signatures: false, before });
     if (fault !== undefined) return fault;
-    const { origin, stream } = eventAsWritten(row);
+    const { origin, stream } = eventOf(row);
     ends.set(chainKey(origin, stream), row);
   }
   for (const [key, chain] of pinned) {
@@ -321,7 +321,7 @@ interface Checks {
 function rowFault(row: EventRow, seen: Map<string, Seen>, checks: Checks): LogFault | undefined {
   let event: AnyEvent;
   try {
-    event = eventAsWritten(row);
+    event = eventOf(row);
   } catch {
     return fileFault('its content is not JSON', row[0]);
   }
@@ -392,7 +392,7 @@ const emptyChain = ({ origin, stream }: { readonly origin: PeerId; readonly stre
 function eventBefore(queries: RowQueries, event: AnyEvent): Seen {
   const terms = chainTerms(event.origin, event.stream, '= ?', event.seq - 1);
   const [row] = lookUp(queries, { terms, order: 'seq', limit: 1 });
-  return row === undefined ? emptyChain(event) : seenOf(eventAsWritten(row));
+  return row === undefined ? emptyChain(event) : seenOf(eventOf(row));
 }
 
 const readChains = (queries: RowQueries): Chains =>

@@ -67,7 +67,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     file: 'src/gossip/machine/local-witness.ts',
     text: 'if (due.length === 0 || !isHashed()) return;',
     replacement: 'return;',
-    test: 'test/unit/events/local-witness.test.ts',
+    test: 'test/unit/audit/local-witness.test.ts',
   },
   {
     name: 'conntrack-is-not-swept',
@@ -144,7 +144,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     file: 'src/audit/verify.ts',
     text: 'prefix.time !== timeText(body.hlc)',
     replacement: 'false',
-    test: 'test/unit/events/audit-forgeries.test.ts',
+    test: 'test/unit/audit/audit-forgeries.test.ts',
   },
   {
     name: 'limit-asks-the-versions-of-limited-members',
@@ -291,7 +291,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     file: 'cli/audit/verify-bundle.ts',
     text: '...lossFaults(losses, period, name), ',
     replacement: '',
-    test: 'test/unit/events/local-witness.test.ts',
+    test: 'test/unit/audit/local-witness.test.ts',
   },
   {
     name: 'a-failed-pass-on-the-exit-is-ignored',

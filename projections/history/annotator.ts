@@ -1,9 +1,8 @@
-/** The lost writes and the periods of traffic, for an annotated report. */
+/** The lost writes and the periods of traffic, for a report. */
 
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { labelOf } from '../../events/text/narration.ts';
-import { upcast } from '../../events/upcast.ts';
 import type { Annotator } from '../../src/audit/contract.ts';
 import type { Position } from '../../src/vocabulary/brand.ts';
 import { isVoid, WRITE_OUTCOMES } from '../../src/vocabulary/reasons/conflict.ts';
@@ -20,8 +19,7 @@ export function createAnnotator(log: RemarkedLog & PeriodLog, contested: Contest
   return {
     conflictsOf(body, position: Position, nameOf) {
       if (body.stream === 'local') return [];
-      const data = upcast(body.type, body.version, body.data) ?? body.data;
-      const event = { ...body, data, position } as StoredEvent;
+      const event = { ...body, position } as StoredEvent;
       remarks ??= createRemarks(log, nameOf);
       const { lost = [], overridden = [] } = remarks.inStory(event, contested(event));
       const refusal = lost.find(isVoid);

@@ -1,6 +1,12 @@
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import type { Forks } from '../../events/log/contract.ts';
-import { upcast } from '../../events/upcast.ts';
+import {
+  ADDED_SINCE_1_5,
+  FIELDS_OF_1_4,
+  FOLD_OF_1_4,
+  FOLD_OF_1_5,
+  UNREAD_BY_FOLD,
+} from '../../events/old-formats/folds.ts';
 import type { ChangeReader } from '../../src/audit/format.ts';
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
@@ -40,80 +46,6 @@ const HIDDEN = new Set([
   'joined_hlc',
   'revoked_hlc',
 ]);
-
-/** The fold of version 1.4.0 and the fields of its views. Later folds only add fields, so its exports can still be recomputed. */
-const FOLD_OF_1_4 = 231_531_901;
-const FIELDS_OF_1_4: Readonly<Record<string, string>> = {
-  lic: 'license_id customer_id issued_at expires_at max_nodes max_services features signature',
-  clu: 'cluster_id customer_id name description created_at lock last_fence',
-  rte: 'key id service_id priority source_cidr dest_cidr created_at',
-  svc: 'id name source_peer_id target_peer_id transport_type requires_interface desired_ipv4_cidr desired_ipv6_cidr fully_transparent bandwidth_limit_mbps on_failure created_at',
-  peer: 'id name public_key stated_keys address endpoints api_access membership registered last_seq forked_at departures agent_version created_at',
-  cli: 'client_id made_by scopes license_id shared revoked created_at',
-};
-
-/** The fold of version 1.5.0. It has today's fields, but did not know the types that add these things. */
-const FOLD_OF_1_5 = 168_654_803;
-const ADDED_SINCE_1_5 = ['credential.issued', 'route.narrow_added'];
-
-/**
- * The folds of the releases, oldest first, each with the config types that the next version added. A release counted those types and
- * the types of the later rows, and did not read them. Add a new type to the last row.
- */
-const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread: readonly string[]])[] = [
-  ['1.4.0', FOLD_OF_1_4, []],
-  ['1.5.0', FOLD_OF_1_5, []],
-  ['1.6.0', 19_873_633, ['peer.uplinks_set', 'peer.uplinks_announced']],
-  ['1.7.0', 58_287_510, ['service.lock_set']],
-  [
-    '1.8.0',
-    113_780_440,
-    [
-      'peer.history_pinned',
-      'history.rewound',
-      'history.change_dropped',
-      'service.keep_source_set',
-      'service.class_set',
-      'service.standby_use_set',
-      'peer.client_networks_set',
-      'invitation.client_networks_set',
-    ],
-  ],
-  [
-    '1.9.0',
-    48_898_129,
-    [
-      'site.created',
-      'site.updated',
-      'site.deleted',
-      'site.layout_set',
-      'peer.site_set',
-      'peer.gateway_activated',
-      'route.site_added',
-      'route.include_site_set',
-    ],
-  ],
-  [
-    '1.10.0',
-    150_454_982,
-    [
-      'service.site_link_set',
-      'access.rule_added',
-      'access.rule_deleted',
-      'site.local_networks_set',
-      'site.networks_blocked',
-      'site.networks_released',
-      'peer.forward_rules_set',
-      'site.standby_hub_set',
-      'site.link_set',
-    ],
-  ],
-  ['1.11.0', 195_747_214, ['network.released', 'token.revoked']],
-];
-
-const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(
-  RELEASED_FOLDS.map(([, fold], at) => [fold, new Set(RELEASED_FOLDS.slice(at).flatMap((row) => row[2]))]),
-);
 
 function asIn14({ before, after }: Change, { type, entity }: WrittenEvent): Change {
   const kind = /^(license|cluster)\./.test(type) ? type.slice(0, 3) : entity.slice(0, entity.indexOf('_'));
@@ -168,9 +100,8 @@ export function createChanges(): Changes {
         written.type === 'peer.forked' ||
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
-      const data = upcast(written.type, written.version, written.data) ?? written.data;
       const type = UNREAD_BY_FOLD.get(followed)?.has(written.type) ? 'newer' : written.type;
-      const change = applyChange(fold, { ...written, type, data } as unknown as StoredEvent);
+      const change = applyChange(fold, { ...written, type } as unknown as StoredEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;
     },

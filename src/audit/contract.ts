@@ -9,7 +9,7 @@ import type { AuditFilter, EventBody } from './format.ts';
 
 export type AuditSource = ExtentLog & Pick<LogReader, 'rows' | 'stored' | 'forks' | 'meta'>;
 
-/** The knowledge of the projections that an annotated report adds to its events. */
+/** The knowledge of the projections that a report adds to its events. */
 export interface Annotator {
   /** One remark for each conflict that a write lost. Called right after the `ChangeReader` has taken the event. */
   conflictsOf(event: EventBody, position: Position, nameOf: NameOf): readonly string[];
@@ -24,6 +24,4 @@ export interface AuditOptions extends ExtentOptions {
   readonly seal?: Pick<Signer, 'sign'> | undefined;
   /** Adds the signatures of the witnesses, with all that is needed to check them. Not for a report. */
   readonly witnesses?: boolean | undefined;
-  /** Makes a report an annotated one. */
-  readonly annotator?: Annotator | undefined;
 }

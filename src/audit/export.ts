@@ -1,5 +1,6 @@
 import { chainKey } from '../../events/log/heads.ts';
 import type { EventRow } from '../../events/log/rows.ts';
+import { narrate } from '../../events/text/narration.ts';
 import { openSummary } from '../../events/time/flapping.ts';
 import type { PeerId, Position } from '../vocabulary/brand.ts';
 import type { Stream } from '../vocabulary/stream.ts';
@@ -25,8 +26,6 @@ import {
   linkOf,
   sealMessage,
 } from './format.ts';
-import { narrateAsReleased } from './released-words.ts';
-import { exportReport } from './report.ts';
 import { wordsOf } from './report-rows.ts';
 import { licensePositions, type Place } from './selection.ts';
 import { cosignedIn, shownRange } from './witnesses.ts';
@@ -48,7 +47,6 @@ export function* exportAudit(
   options: AuditOptions,
 ): Generator<string, void, void> {
   const { filter } = options;
-  if (options.format === 'report') return yield* exportReport(source, changes, options);
   // Before the head, so that no checkpoint covers more than the export.
   const cosigned = options.witnesses ? cosignedIn(source) : undefined;
   const shown = cosigned && shownRange(source, filter);
@@ -231,7 +229,7 @@ class ExportedChain {
     this.#leaveOut(row, body);
     if (change === undefined) return;
     const { hlc, type, actor } = body;
-    const words = wordsOf(body, change, () => undefined, narrateAsReleased);
+    const words = wordsOf(body, change, () => undefined, narrate);
     this.#flushLeftOut({ withheld: { position: row[0], hlc, type, actor, words } });
   }
 

@@ -28,7 +28,7 @@ export interface AuditFilter {
   readonly without_license?: true;
   /** It begins where another export ended; `since` is the time of that end. */
   readonly continued?: true;
-  /** An annotated report without the rows of routine events, in today's words. Verifiers before 1.9 refuse it. */
+  /** A report without the rows of routine events. */
   readonly concise?: true;
 }
 

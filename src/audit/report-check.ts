@@ -3,13 +3,13 @@
 import type { StoredEvent } from '../../events/envelope.ts';
 import { faultOf } from '../../events/gate/readable.ts';
 import { chainKey } from '../../events/log/heads.ts';
+import { hasUnknownWords, narrateAsReleased } from '../../events/old-formats/report-words.ts';
 import { signatureBytes } from '../../events/proof/ed25519.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { narrate } from '../../events/text/narration.ts';
 import { type AuditFilter, type EventBody, type HeaderLine, splitLink, type Words } from './format.ts';
 import { createAuditKeys } from './keys.ts';
 import { parseLine } from './line.ts';
-import { narrateAsReleased } from './released-words.ts';
 import { MARK } from './report.ts';
 import { createDemand, type Listed } from './report-gaps.ts';
 import type { ReadRow } from './report-reader.ts';
@@ -22,12 +22,12 @@ export interface ReportVerdict {
   readonly faults: readonly AuditFault[];
   /** Rows of events. */
   readonly rows: number;
-  /** Undefined for a report that is not annotated. */
+  /** Undefined for a plain report of 1.5 to 1.11. */
   readonly summary: Summary | undefined;
   readonly sealed: boolean;
   /** Events of the report's period that have no row, although that is no fault; in words. */
   readonly absent: readonly string[];
-  /** Rows whose event an older export without the license has as a bare hash. */
+  /** Rows whose words an export without the license cannot confirm, because one of the two files is older. */
   readonly unconfirmed: number;
 }
 
@@ -115,6 +115,8 @@ export async function checkReport(
       continue;
     }
     const { line, row } = found;
+    // The older words of a withheld event quote its data, which the export lacks.
+    const isUnconfirmed = event.content === undefined && hasUnknownWords(event.body.type, row.Event);
     const [usual, other] = closing.length > 0 ? [narrate, narrateAsReleased] : [narrateAsReleased, narrate];
     const due = rowOf(names.nameOf, usual);
     if (REPORT_COLUMNS.every((column) => row[column] === inert(due[column]))) continue;
@@ -123,7 +125,10 @@ export async function checkReport(
     );
     for (const column of REPORT_COLUMNS) {
       if (forms.some((form) => row[column] === inert(form[column]))) continue;
-      if (
+      if (isUnconfirmed && column === 'Event') {
+        unconfirmed += 1;
+        if (closing.length > 0 && row.Event.includes(MARK)) annotations.add(row);
+      } else if (
         column === 'Event' &&
         closing.length > 0 &&
         forms.some(({ Event }) => row.Event.startsWith(inert(Event) + MARK))

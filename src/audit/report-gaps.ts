@@ -32,7 +32,7 @@ class Range {
 }
 
 /**
- * An annotated report states its range. Any other report does not, and may have been filtered: a row is certainly missing only if
+ * A report states its range. A plain report of 1.5 to 1.11 does not, and may have been filtered: a row is certainly missing only if
  * it lies between two rows of its chain, and no --type or --actor that allows the other rows excludes it.
  * @param period a range that the reader asks for, beside the stated one
  */

@@ -1,18 +1,10 @@
-/** Reads a report as Arctic wrote it, or as a spreadsheet saved it again: only the cells count. */
-import { isUtf8 } from 'node:buffer';
+/** Reads a report as Arctic wrote it, or as a spreadsheet saved it again in UTF-8: only the cells count. */
 import { REPORT_COLUMNS, type Row } from './report-rows.ts';
 
 export interface ReadRow {
   readonly line: number;
   /** Undefined: the line does not have the report's columns. */
   readonly row: Row | undefined;
-}
-
-/** Excel saves "Unicode text" as UTF-16, and plain "CSV" in the code page of Windows. */
-function decode(bytes: Uint8Array): string {
-  const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
-  const marked = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }[mark];
-  return new TextDecoder(marked ?? (isUtf8(bytes) ? 'utf-8' : 'windows-1252')).decode(bytes);
 }
 
 /** RFC 4180, with any line end. Rows without any text are left out. */
@@ -41,7 +33,7 @@ function* recordsOf(
 /** The rows below the column names, which may be in any order; undefined if the file does not begin with those. */
 export function readReport(bytes: Uint8Array): Iterable<ReadRow> | undefined {
   // Excel's hint at the delimiter.
-  const text = decode(bytes).replace(/^"?sep=.?"?(?=[\r\n])/, '');
+  const text = new TextDecoder().decode(bytes).replace(/^"?sep=.?"?(?=[\r\n])/, '');
   for (const delimiter of ',;\t') {
     const records = recordsOf(text, delimiter);
     const names = records.next().value?.cells.map((name) => name.trim().toLowerCase()) ?? [];

@@ -10,7 +10,6 @@ import {
   REFUSED,
 } from '../../events/text/describe.ts';
 import { type FieldChange, fieldsText, type narrate } from '../../events/text/narration.ts';
-import { upcast } from '../../events/upcast.ts';
 import { shapeOf, siteName } from '../vocabulary/text/free-name.ts';
 import { timeOf } from '../vocabulary/time/hlc.ts';
 import { utcText } from '../vocabulary/time/moment.ts';
@@ -47,7 +46,7 @@ export const REPORT_HEAD = `\ufeff${spreadsheetRow(REPORT_COLUMNS)}`;
 export const isRefusal = ({ after }: FieldChange): boolean => after !== null && 'refused' in after;
 
 export function wordsOf(body: EventBody, change: FieldChange, nameOf: NameOf, tell: typeof narrate): Words {
-  const event = { ...body, data: upcast(body.type, body.version, body.data) ?? body.data } as AnyEvent;
+  const event = body as AnyEvent;
   if (isRefusal(change)) return [`${describeEvent(event, nameOf)} (${REFUSED})`, '', ''];
   return [tell(event, change, nameOf), fieldsText(change.before, nameOf), fieldsText(change.after, nameOf)];
 }
@@ -111,7 +110,7 @@ export class ReportNames {
   }
 
   readonly givenName: NameOf = (id) => this.#current.get(id) ?? this.#first.get(id) ?? this.#defaults.get(id);
-  /** The verifier of 1.7 expects the given name, so only a site's name that imitates another one says whose it is. */
+  /** Only a site's name that imitates another one says whose it is. */
   readonly nameOf: NameOf = (id) => {
     const [name, site] = [this.givenName(id), this.#sites.get(id)];
     if (name === undefined || site === undefined || !this.#shapes.has(shapeOf(name))) return name;

@@ -1,5 +1,5 @@
 /**
- * The last row of an annotated report. It states the report's range, and a digest of the annotations, which no export can
+ * The last row of a report. It states the report's range, and a digest of the annotations, which no export can
  * confirm. The exporter signs it.
  */
 import { hash } from 'node:crypto';

@@ -9,10 +9,9 @@ import type { Work } from '../scheduling/slices.ts';
 import type { Position } from '../vocabulary/brand.ts';
 import { utcText } from '../vocabulary/time/moment.ts';
 import { lapseText, lengthText, type Period } from '../vocabulary/time/period.ts';
-import type { AuditOptions, AuditSource } from './contract.ts';
+import type { Annotator, AuditOptions, AuditSource } from './contract.ts';
 import { createExtent, unheardText } from './extent.ts';
 import { type ChangeReader, type EventBody, filterWords } from './format.ts';
-import { narrateAsReleased, UNKNOWN_TO_1_7 } from './released-words.ts';
 import {
   cellsOf,
   eventRow,
@@ -31,13 +30,14 @@ export const MARK = ' -- ';
 /** Characters handed over at once: some forty rows, whose remarks take a few milliseconds to look up. */
 const PIECE = 12 * 1024;
 
-/** The text of a report, in pieces. Without `annotator` it is the report that v1.5.0 writes. */
+/** The text of a report, in pieces. */
 export function* exportReport(
   log: AuditSource,
   changes: ChangeReader,
+  annotator: Annotator,
   options: AuditOptions,
 ): Generator<string, void, void> {
-  const { filter, annotator, exportedAtMs } = options;
+  const { filter, exportedAtMs } = options;
   const head = log.head;
   const extent = createExtent(log, changes, options);
   const names = new ReportNames();
@@ -62,19 +62,12 @@ export function* exportReport(
       const event = { ...body, position } as AnyEvent;
       if (isExplanation(event) && event.version === 1 && !isRefusal(change)) explanation = event;
       if (!extent.take(stored, body).wanted) continue;
-      const isNew = !filter.concise && UNKNOWN_TO_1_7.has(body.type);
-      const words = wordsOf(
-        body,
-        change,
-        nameOf,
-        annotator === undefined || isNew ? narrateAsReleased : narrate,
-      );
-      const reason = annotator && reasonIn(explanation, event);
+      const words = wordsOf(body, change, nameOf, narrate);
+      const reason = reasonIn(explanation, event);
       const row = eventRow({ body, recordedAtMs, hash }, words, nameOf);
       const remarks = [
-        ...(annotator && isNew ? [narrate(event, change, nameOf)] : []),
-        ...(annotator && extent.isLate(body) ? [`arrived late, ${utcText(recordedAtMs)}`] : []),
-        ...(annotator?.conflictsOf(body, position as Position, nameOf) ?? []),
+        ...(extent.isLate(body) ? [`arrived late, ${utcText(recordedAtMs)}`] : []),
+        ...annotator.conflictsOf(body, position as Position, nameOf),
         ...(reason === undefined ? [] : [`reason: ${reason}`]),
       ];
       piece +=
@@ -87,7 +80,6 @@ export function* exportReport(
     }
     yield piece;
   }
-  if (annotator === undefined) return;
 
   const Host = nameOf(log.origin) ?? log.origin;
   const Time = utcText(exportedAtMs);

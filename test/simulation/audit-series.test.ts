@@ -9,7 +9,7 @@ import { checkSeries, continuationOf, type Part } from '../../src/audit/series.t
 import { atOnce } from '../../src/scheduling/slices.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { seeds } from '../seeds.ts';
-import { verified } from '../unit/events/audit-lab.ts';
+import { verified } from '../unit/audit/audit-lab.ts';
 import { agentStarted, operator, temporaryDirectory } from '../unit/events/given-log.ts';
 import { type Node, World } from './world.ts';
 

@@ -197,14 +197,13 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
       'no event of the thief passes for one of the head office',
     );
 
-    const exports = { jsonl: [], csv: [], report: [], annotated: ['--annotate'] };
-    for (const [name, more] of Object.entries(exports)) {
+    const exports = ['jsonl', 'csv', 'report'];
+    for (const name of exports) {
       const file = fileOf(`${when}.${name}`);
-      const format = ['--format', name === 'annotated' ? 'report' : name];
-      await timed(name, () => arctic('audit', 'export', '--file', file, ...format, ...more));
+      await timed(name, () => arctic('audit', 'export', '--file', file, '--format', name));
     }
     await arctic('audit', 'export', '--file', fileOf(`${when}.all`));
-    for (const name of Object.keys(exports)) {
+    for (const name of exports) {
       const against = name === 'jsonl' || name === 'csv' ? [] : ['--against', fileOf(`${when}.all`)];
       await timed(`verify ${name}`, () => arctic('audit', 'verify', fileOf(`${when}.${name}`), ...against));
     }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Verifies an Arctic audit bundle, export or annotated report by the rules of audit-format.md. It shares no code with Arctic.
+"""Verifies an Arctic audit bundle, export or report by the rules of audit-format.md. It shares no code with Arctic.
 
 usage: verify.py FILE KEY    KEY is the public key of the collector or exporter, in base64
 """

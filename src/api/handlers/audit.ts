@@ -11,6 +11,7 @@ import { BundleSeal, bundleMessage, type Seal } from '../../audit/bundle.ts';
 import type { AuditOptions } from '../../audit/contract.ts';
 import { exportAudit } from '../../audit/export.ts';
 import { type AuditFilter, type ChainEnd, isWhole } from '../../audit/format.ts';
+import { exportReport } from '../../audit/report.ts';
 import { boundMs } from '../../audit/selection.ts';
 import { expectSameCluster } from '../../audit/series.ts';
 import { covers } from '../../commands/scopes.ts';
@@ -37,19 +38,8 @@ const AuditQuery = Type.Object(
       }),
     ),
     format: Type.Optional(Type.Union([Type.Literal('jsonl'), Type.Literal('csv'), Type.Literal('report')])),
-    annotate: Type.Optional(
-      Type.Boolean({
-        description:
-          'Add extra information to a report: its time range, the periods in which traffic was not ' +
-          'carried, and changes that lost a conflict. This is on by default for POST requests, and for ' +
-          'callers that lack the `admin` scope.',
-      }),
-    ),
-    concise: Type.Optional(
-      Type.Boolean({
-        description: 'With `annotate`: leave out routine events. Verifiers before 1.9 refuse the report.',
-      }),
-    ),
+    annotate: Type.Optional(Type.Boolean({ description: 'The same as `format=report`.' })),
+    concise: Type.Optional(Type.Boolean({ description: 'Leave routine events out of a report.' })),
     with_witnesses: Type.Optional(
       Type.Boolean({
         description:
@@ -139,7 +129,17 @@ export function auditEndpoints(app: App, context: ApiContext): void {
     if (asked.witnesses) await peerSide.witness(WITNESS_TIMEOUT_MS);
     const { format, filter } = asked;
     let isRecorded = false;
-    for (const piece of exportAudit(log, createChanges(), { ...asked, exportedAtMs: clock.now() })) {
+    const options = { ...asked, exportedAtMs: clock.now() };
+    const text =
+      format === 'report'
+        ? exportReport(
+            log,
+            createChanges(),
+            createAnnotator(log, (event) => projections.contestedFields(event)),
+            options,
+          )
+        : exportAudit(log, createChanges(), options);
+    for (const piece of text) {
       // The export has fixed its end by now, so the next one has this event.
       if (!isRecorded)
         await recordAudit(context, request, {
@@ -169,7 +169,7 @@ export function auditEndpoints(app: App, context: ApiContext): void {
         'FORBIDDEN',
         "an export with the license needs the scope admin. To export without the license, omit 'without_license' or set it to true.",
       );
-    const format = query.format ?? (query.annotate ? 'report' : 'jsonl');
+    const format = query.format ?? (query.annotate || query.concise ? 'report' : 'jsonl');
     // A report has no license to omit.
     const withholds = query.without_license ?? (!isAdmin || format !== 'report');
     const types = query.type?.split(',') ?? null;
@@ -190,25 +190,16 @@ export function auditEndpoints(app: App, context: ApiContext): void {
         "to continue an earlier export, set 'since' to the time at which that export ended.",
       );
     if (after !== undefined) expectSameCluster(log, after);
-    if (query.annotate && format !== 'report')
+    if ((query.annotate || query.concise) && format !== 'report')
       throw new ArcticError(
         'INVALID_REQUEST',
-        `the 'annotate' parameter works only with the 'report' format, not with '${format}'.`,
-      );
-    if (query.concise && !query.annotate)
-      throw new ArcticError(
-        'INVALID_REQUEST',
-        "the 'concise' parameter also requires the 'annotate' parameter.",
+        `the '${query.annotate ? 'annotate' : 'concise'}' parameter works only with the 'report' format, not with '${format}'.`,
       );
     if (query.with_witnesses && format === 'report')
       throw new ArcticError(
         'INVALID_REQUEST',
         "the 'with_witnesses' parameter works only with the 'jsonl' and 'csv' formats, because the 'report' format contains no signatures.",
       );
-    const annotates = query.annotate ?? (!isAdmin || after !== undefined);
-    const annotator = annotates
-      ? createAnnotator(log, (event) => projections.contestedFields(event))
-      : undefined;
     const text =
       method === 'HEAD'
         ? []
@@ -217,7 +208,6 @@ export function auditEndpoints(app: App, context: ApiContext): void {
               format,
               filter,
               after,
-              annotator,
               contact,
               seal: identity,
               witnesses: query.with_witnesses,

@@ -25,7 +25,7 @@ function rewritePast(dataDir: string): Uint8Array {
   const signer = readPeerKey(join(dataDir, 'peer.key'));
   if (signer === undefined) throw new Error('the host has no key');
   const log = openLogReader({ path });
-  const own = [...log.stored({ origin: log.origin, stream: 'config' }, { asWritten: true })].flat();
+  const own = [...log.stored({ origin: log.origin, stream: 'config' })].flat();
   const recorded = new Map(own.map((event) => [event.position, log.recordedAt(event.position) ?? 0]));
   const { origin } = log;
   log.close();

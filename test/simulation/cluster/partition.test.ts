@@ -151,7 +151,6 @@ await t.test('questions after a partition', (t) =>
       sound: true,
       report_complete: true,
     });
-    // The sentences of a plain report are a contract.
     const report = readFileSync(file('report.csv'), 'utf8');
     t.match(report, 'service web: unknown, probably NOT encrypted: agent crashed');
     t.match(report, /bandwidth_limit_mbps=10 -- bandwidth limit lost a conflict to the change of .* on hq/);

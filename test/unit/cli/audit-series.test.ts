@@ -83,7 +83,13 @@ t.test('exports and reports across a partition', async (t) => {
   await nextDay();
   const first = await good('audit export --until 2026-03-01 --file ./1.jsonl');
   const firstReport = await good('audit export --until 2026-03-01 --annotate --file ./1.csv');
-  const plain = await good('audit export --until 2026-03-01 --format report --file ./plain.csv');
+  // Up to 1.11, a plain report had only the events, and no remarks.
+  writeFileSync(
+    at('plain.csv'),
+    read('1.csv')
+      .replaceAll(/^.*"(report|traffic)\.\w+".*\r\n/gm, '')
+      .replaceAll(/ -- [^"]*/g, ''),
+  );
   await good('audit export --until 2026-03-01 --type route.deleted --format csv --file ./deletions.csv');
   // 2 March: rome is back.
   atOnce(log.receiving(identity.peerId, identity.publicKey, cutOff));
@@ -97,7 +103,6 @@ t.test('exports and reports across a partition', async (t) => {
     for (const { stderr } of [
       first,
       firstReport,
-      plain,
       await good(`audit export --until 2026-03-01 --db ./backup/arctic.db`),
     ])
       t.match(stderr, /Warning: rome .*heard from.*may be missing/);
@@ -175,7 +180,7 @@ t.test('exports and reports across a partition', async (t) => {
     for (const [line, code, stderr] of [
       ['--after ./cut.jsonl', 1, 'does not verify'],
       ['--after ./absent', 1, 'cannot read'],
-      ['--after ./plain.csv', 2, 'written with --annotate'],
+      ['--after ./plain.csv', 2, 'has no intact summary'],
       ['--after ./1.jsonl --since 1', 2, 'Leave one out'],
       ['--after ./1.jsonl --file ./1.jsonl', 2, 'the previous export in the series'],
       ['--after ./deletions.csv --type route.added', 2, 'a different --type'],
@@ -287,8 +292,8 @@ t.test('exports and reports across a partition', async (t) => {
         .join(end);
     for (const [name, file] of Object.entries({
       LibreOffice: `${saved(',', '\n')}\n`,
-      'Excel in German': Buffer.from(`${saved(';', '\r\n')}\r\n;;;;;;;;;\r\n`, 'latin1'),
-      'Unicode text': Buffer.from(`\ufeff${saved('\t', '\r\n')}`, 'utf16le'),
+      'Excel in German': `\ufeff${saved(';', '\r\n')}\r\n;;;;;;;;;\r\n`,
+      'with tabs': saved('\t', '\r\n'),
       'sorted, with a hint': `sep=,\r${saved(',', '\r', [rows[0] ?? [], ...rows.slice(1).reverse()])}`,
     }))
       t.match(
@@ -296,6 +301,8 @@ t.test('exports and reports across a partition', async (t) => {
         { code: 0, stdout: 'The report includes every event in its time range' },
         name,
       );
+    for (const file of [Buffer.from(saved(';', '\r\n'), 'latin1'), Buffer.from(report, 'utf16le')])
+      t.match(await check(file), { code: 1, stdout: ':1: the file is not in UTF-8' });
     t.match(
       await check(
         saved(
@@ -307,4 +314,27 @@ t.test('exports and reports across a partition', async (t) => {
       { code: 1, stdout: ':4: the line is not a row' },
     );
   });
+
+  await t.test(
+    'the reason of a new license is withheld with it, and a report of any release verifies',
+    async (t) => {
+      const [{ type, entity, data }] = log.read({ types: ['license.installed'] });
+      const reason = { type: 'change.explained', entity: log.origin, data: { reason: 'renewed', events: 1 } };
+      log.append([reason, { type, entity, data }], SYSTEM);
+      const { stdout } = await good('audit export --format report --type change.explained');
+      await good('audit export --file ./all.jsonl');
+      t.match(await check(stdout), { code: 0 });
+      const [head, row = ''] = stdout.split('\r\n');
+      const cells = row.split('","');
+      const worded = (words: string) => `${head}\r\n${cells.with(4, words).join('","')}`;
+      t.match(
+        await check(worded('change.explained of first (of a newer Arctic): events=1, reason=renewed')),
+        {
+          code: 0,
+          stdout: 'could not check the contents of 1 row',
+        },
+      );
+      t.match(await check(worded('another reason')), { code: 1, stdout: 'column Event differs' });
+    },
+  );
 });

@@ -212,7 +212,7 @@ Incidents
       code: 1,
       stdout: /report\.csv:\d+: column Actor differs/,
     });
-    t.match(await verify(report.replace(/\w"\r\n$/, 'x"\r\n')), {
+    t.match(await verify(report.replace(/[0-9a-f]"\r\n/, 'x"\r\n')), {
       code: 1,
       stdout: 'no event with this hash',
     });

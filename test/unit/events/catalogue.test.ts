@@ -4,7 +4,6 @@ import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataFaults, envelopeFaults, MAX_DATA_BYTES, streamOf } from '../../../events/schema-check.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
-import { createUpcast, upcast } from '../../../events/upcast.ts';
 import { exactly } from '../../patterns.ts';
 import { routeAdded } from './given-log.ts';
 
@@ -56,25 +55,6 @@ t.test('every schema closes its objects, so that a misspelt field is not lost in
   for (const type of Object.keys(CATALOGUE) as EventType[]) {
     t.ok(dataFaults(type, 1, { no_such_field: 1 }).length > 0, type);
   }
-});
-
-t.test('upcasters lift step by step, and a missing step is not guessed', async (t) => {
-  const lift = createUpcast(
-    {
-      'link.added': {
-        1: ({ mbit, ...rest }) => ({ ...rest, bandwidth: mbit }),
-        2: (data) => ({ ...data, unit: 'mbps' }),
-      },
-      'link.removed': { 2: (data) => data },
-    },
-    (type) => (type === 'unknown' ? undefined : 3),
-  );
-  t.same(lift('link.added', 1, { mbit: 5, name: 'a' }), { name: 'a', bandwidth: 5, unit: 'mbps' });
-  t.same(lift('link.added', 2, { bandwidth: 5 }), { bandwidth: 5, unit: 'mbps' });
-  t.same(lift('link.added', 4, { x: 1 }), { x: 1 });
-  t.same(lift('unknown', 1, { x: 1 }), { x: 1 });
-  t.equal(lift('link.removed', 1, {}), undefined);
-  t.same(upcast('route.added', 1, { x: 1 }), { x: 1 });
 });
 
 t.test('an event is one line for a person', async (t) => {

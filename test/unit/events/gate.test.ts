@@ -9,9 +9,9 @@ import { claimOf } from '../../../events/roles/claims.ts';
 import { consentMessage } from '../../../events/roles/consent.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import { base64 } from '../audit/audit-lab.ts';
 import { newIdentity } from '../local-peer.ts';
 import { History, hlcAt, peer } from '../projections/history.ts';
-import { base64 } from './audit-lab.ts';
 import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 
 t.test('readers get only the events that count, also when the limit arrives later', async (t) => {

@@ -122,7 +122,7 @@ t.test(
   async (t) => {
     const directory = temporaryDirectory(t);
     const path = madeLog(directory);
-    const { rowOf, COLUMNS, eventAsWritten } = await import('../../../events/log/rows.ts');
+    const { rowOf, COLUMNS, eventOf } = await import('../../../events/log/rows.ts');
     const { hashPreimage } = await import('../../../events/proof/chain.ts');
     for (const [position, faultAt, reason, mendsHash] of [
       [3, 5, /prev_hash/, true],
@@ -135,13 +135,13 @@ t.test(
       const row = db
         .prepare(`SELECT ${COLUMNS} FROM events WHERE position = ?`)
         .raw()
-        .get(position) as Parameters<typeof eventAsWritten>[0];
+        .get(position) as Parameters<typeof eventOf>[0];
       const body = row[3].replace('"priority":100', '"priority":7');
       t.not(body, row[3]);
       const hash = mendsHash ? hashPreimage(body) : row[4];
       // An inner event is left unsigned, as if it had been part of a longer transaction.
       const signature = position === 3 ? null : row[5];
-      const mended = rowOf({ ...eventAsWritten(row), hash, signature }, body, row[1]);
+      const mended = rowOf({ ...eventOf(row), hash, signature }, body, row[1]);
       db.exec('DROP TRIGGER events_no_update');
       db.prepare('UPDATE events SET checksum = ?, body = ?, hash = ?, signature = ? WHERE position = ?').run(
         mended[2],

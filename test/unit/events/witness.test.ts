@@ -48,7 +48,7 @@ function grow(log: Log, count: number): void {
 function rewrite(path: string, n: number, seq: number, keepCheckpoints: boolean): void {
   const signer = createSigner(seedOf(n));
   const log = openHost({ path, n, verify: 'none' });
-  const events = [...log.stored({}, { asWritten: true })].flat();
+  const events = [...log.stored({})].flat();
   log.close();
   const db = new Database(path);
   db.pragma('foreign_keys = OFF');

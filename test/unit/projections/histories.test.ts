@@ -13,13 +13,11 @@ import {
 import { publicKeyObject } from '../../../events/proof/ed25519.ts';
 import { dataFaults, envelopeFaults } from '../../../events/schema-check.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
-import { createUpcast } from '../../../events/upcast.ts';
 import { expectTypes } from '../../../events/wanted-types.ts';
 import {
   DIRECTORY,
   foldDigest,
   historyFiles,
-  lifted,
   missingForms,
   presentForms,
   readHistory,
@@ -85,7 +83,7 @@ t.test('each history still verifies, is still accepted, read and folded to what 
     for (const event of events) {
       t.same(envelopeFaults(event), [], `${file} ${event.id}`);
       t.same(dataFaults(event.type, event.version, event.data), [], `${file} ${event.type}`);
-      t.notMatch(describeEvent(lifted(event)), /undefined|\(version/, describeEvent(lifted(event)));
+      t.notMatch(describeEvent(event), /undefined|\(version/, describeEvent(event));
       const key = `${event.origin} ${event.stream}`;
       chains.set(key, [...(chains.get(key) ?? []), event]);
     }
@@ -171,15 +169,3 @@ function newerEvents(origin: PeerId): readonly AnyEvent[] {
     return event;
   });
 }
-
-t.test('an upcaster lifts what was stored, and the hash stays that of the written form', async (t) => {
-  const lift = createUpcast(
-    { 'service.created': { 1: ({ name, ...rest }) => ({ ...rest, title: name }) } },
-    () => 2,
-  );
-  const stored = readHistory('001.jsonl').find((event) => event.type === 'service.created') as AnyEvent;
-  const data = lift(stored.type, stored.version, stored.data as Readonly<Record<string, unknown>>);
-  t.match(data, { title: 'golden' });
-  t.notOk(Object.hasOwn(data ?? {}, 'name'));
-  t.equal(hashOf(stored), stored.hash);
-});

@@ -6,7 +6,7 @@ import type { Log } from '../../../events/log/contract.ts';
 import { driftAt, driftSince, undoings } from '../../../projections/history/drift-history.ts';
 import type { Position } from '../../../src/vocabulary/brand.ts';
 import { endOfMs } from '../../../src/vocabulary/time/hlc.ts';
-import { exported, verified } from '../events/audit-lab.ts';
+import { exported, verified } from '../audit/audit-lab.ts';
 import {
   agentStarted,
   agentStopped,

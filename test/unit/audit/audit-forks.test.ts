@@ -5,9 +5,9 @@ import { replay } from '../../../projections/history/replay.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { exactly } from '../../patterns.ts';
+import { keyOf, openHost, operator, overTheWire, setClock, temporaryDirectory } from '../events/given-log.ts';
 import { id, serviceSettings } from '../projections/history.ts';
 import { exported, relinked, verified } from './audit-lab.ts';
-import { keyOf, openHost, operator, overTheWire, setClock, temporaryDirectory } from './given-log.ts';
 
 interface Teardown {
   teardown(run: () => void): void;

@@ -28,7 +28,7 @@ import {
   seedOf,
   setClock,
   temporaryDirectory,
-} from './given-log.ts';
+} from '../events/given-log.ts';
 
 const base64 = (bytes) => Buffer.from(bytes).toString('base64');
 const rowsOf = (log) =>

@@ -6,9 +6,16 @@ import { hashPreimage } from '../../../events/proof/chain.ts';
 import { closeLine, eventCore, FIRST_LINK } from '../../../src/audit/format.ts';
 import { createAuditVerifier, MOST_FAULTS, MOST_FOREIGN_FAULTS } from '../../../src/audit/verify.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
+import {
+  agentStarted,
+  keyOf,
+  openHost,
+  operator,
+  routeAdded,
+  temporaryDirectory,
+} from '../events/given-log.ts';
 import { given, peer } from '../projections/history.ts';
 import { base64, exported, relinked, verified } from './audit-lab.ts';
-import { agentStarted, keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
 
 type Line = ReturnType<typeof JSON.parse>;
 type Forgery = (lines: Line[]) => unknown;

@@ -8,7 +8,7 @@ import { closeLine, eventCore, FIRST_LINK, splitLink } from '../../../src/audit/
 import { type AuditReport, createAuditVerifier } from '../../../src/audit/verify.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
-import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from './given-log.ts';
+import { keyOf, openHost, operator, routeAdded, temporaryDirectory } from '../events/given-log.ts';
 
 t.setTimeout(240_000);
 

@@ -11,9 +11,9 @@ import { judgeWitnesses, lossFaults, type WitnessDemand } from '../../../src/aud
 import { createWitnessCheck, type Testimony } from '../../../src/audit/witnesses.ts';
 import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
+import { keyOf, seedOf } from '../events/given-log.ts';
 import { hlcAt, peer } from '../projections/history.ts';
 import { base64 } from './audit-lab.ts';
-import { keyOf, seedOf } from './given-log.ts';
 
 const [A, B, C] = [peer(1), peer(2), peer(3)];
 const KEYS = { [C]: 'c', [B]: 'b', [A]: 'a' };

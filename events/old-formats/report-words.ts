@@ -1,11 +1,11 @@
 /**
- * The sentences of v1.5.0. Its verifier compares each sentence of a report with its own, and so does this one with the reports
- * that it wrote. When a sentence of describe.ts changes, its earlier form belongs here; fixtures/audit holds them all.
+ * The sentences of v1.5.0, which the reports of every release up to 1.11 contain. `verify` compares them with these.
+ * When a sentence of describe.ts changes, its earlier form belongs here; fixtures/audit holds them all.
  */
 
-import type { AnyEvent } from '../../events/envelope.ts';
-import { dampedSentences, describeUnknown, type NameOf } from '../../events/text/describe.ts';
-import { type FieldChange, narrate } from '../../events/text/narration.ts';
+import type { AnyEvent } from '../envelope.ts';
+import { dampedSentences, describeUnknown, type NameOf } from '../text/describe.ts';
+import { type FieldChange, narrate } from '../text/narration.ts';
 
 const RELEASED = new Set(
   `cluster.created cluster.initialised cluster.lock_acquired cluster.lock_released license.installed
@@ -20,33 +20,9 @@ const RELEASED = new Set(
   flapping.ended recovery.used`.split(/\s+/),
 );
 
-/**
- * Every log may have these types, and the verifier of 1.7 expects its own words for them. An annotated report therefore has
- * today's sentence as a remark behind those words.
- */
-export const UNKNOWN_TO_1_7: ReadonlySet<string> = new Set([
-  'change.explained',
-  'change.explained_locally',
-  'agent.configured',
-  'agent.paused',
-  'clock.stepped',
-  'log.lost',
-  'log.rewound',
-  'history.rewound',
-  'history.change_dropped',
-  'peer.history_pinned',
-  'audit.exported',
-  'audit.sealed',
-  'route.include_site_set',
-  'networks.changed',
-  'routing.rules_changed',
-  'host.reset',
-  'peer.silence_began',
-  'peer.silence_ended',
-  'condition.identified',
-  'service.site_link_set',
-  'site.networks_blocked',
-]);
+/** Whether a row has the words that 1.5 had for a type that it did not know. */
+export const hasUnknownWords = (type: string, sentence: string): boolean =>
+  !RELEASED.has(type) && sentence.startsWith(`${type} of `) && sentence.includes('(of a newer Arctic)');
 
 export function narrateAsReleased(event: AnyEvent, change: FieldChange, nameOf: NameOf): string {
   if (!RELEASED.has(event.type)) return describeUnknown(event, nameOf);

@@ -13,7 +13,6 @@ import { createLink } from '../../../src/gossip/machine/links.ts';
 import { createLocalWitnessing } from '../../../src/gossip/machine/local-witness.ts';
 import type { Reply } from '../../../src/gossip/messages.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
-import { base64, verified } from './audit-lab.ts';
 import {
   keyOf,
   openHost,
@@ -23,7 +22,8 @@ import {
   seedOf,
   setClock,
   temporaryDirectory,
-} from './given-log.ts';
+} from '../events/given-log.ts';
+import { base64, verified } from './audit-lab.ts';
 
 const EVERYTHING: AuditFilter = { since: null, until: null, types: null, actor: null };
 

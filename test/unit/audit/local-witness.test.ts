@@ -15,9 +15,9 @@ import { closeLine, linkOf, sealMessage, splitLink } from '../../../src/audit/fo
 import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 import { seeds } from '../../seeds.ts';
 import { createHome } from '../cli/run-cli.ts';
+import { agentStarted, agentStopped, keyOf, routeAdded, seededRandom, seedOf } from '../events/given-log.ts';
 import { id } from '../projections/history.ts';
 import { base64, relinked } from './audit-lab.ts';
-import { agentStarted, agentStopped, keyOf, routeAdded, seededRandom, seedOf } from './given-log.ts';
 import { sealedBundle } from './sealed-bundle.ts';
 import { audited, type Script, witnessedHosts } from './witnessed-hosts.ts';
 

@@ -18,7 +18,7 @@ import {
   seedOf,
   setClock,
   temporaryDirectory,
-} from './given-log.ts';
+} from '../events/given-log.ts';
 
 const ALL: AuditFilter = { since: null, until: null, types: null, actor: null };
 export const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

@@ -5,7 +5,6 @@ import { CSV_COLUMNS, createCsvRows } from '../../../src/audit/csv.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { exactly } from '../../patterns.ts';
 import fc from '../../properties.ts';
-import { base64, exported, FILTERS, givenLog, verified } from './audit-lab.ts';
 import {
   keyOf,
   openHost,
@@ -14,7 +13,8 @@ import {
   routeAdded,
   setClock,
   temporaryDirectory,
-} from './given-log.ts';
+} from '../events/given-log.ts';
+import { base64, exported, FILTERS, givenLog, verified } from './audit-lab.ts';
 
 t.setTimeout(240_000);
 

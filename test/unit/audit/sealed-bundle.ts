@@ -12,8 +12,8 @@ import {
   sealFile,
   sumsFile,
 } from '../../../src/audit/bundle.ts';
+import { keyOf, seedOf } from '../events/given-log.ts';
 import { base64 } from './audit-lab.ts';
-import { keyOf, seedOf } from './given-log.ts';
 
 /** Packs the export of host 1, whose name must be `hq`, and gives the archive's path. */
 export async function sealedBundle(
