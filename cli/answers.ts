@@ -1,7 +1,4 @@
-/**
- * The types of the API's answers, derived from the schemas of its operations.
- * An older agent omits the fields that were added after it: read those with `?.`, `??` or `show`.
- */
+/** The types of the API's answers, derived from the schemas of its operations. */
 import type { Static, TSchema } from 'typebox';
 import type { DryRunAnswer } from '../src/api/schemas/effect.ts';
 import type { OPERATIONS } from '../src/api/schemas/operations.ts';

@@ -39,5 +39,7 @@ export interface Context {
    * @throws Failure (usage) without a terminal and without `--yes`; (general) when the answer is no
    */
   confirm(question: string): Promise<void>;
+  /** The version of the agent that the command has asked last. Undefined if there is none, or it does not respond. */
+  agentVersion(): Promise<string | undefined>;
   close(): Promise<void>;
 }

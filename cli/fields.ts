@@ -6,7 +6,7 @@ export type Row = Readonly<Record<string, unknown>>;
 export const isRow = (value: unknown): value is Row =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Text of a field; a dash where it is empty, or where an older agent omits it. */
+/** Text of a field; a dash where it is empty or absent. */
 export function show<R extends object>(row: R, field: keyof R): string {
   const value: unknown = row[field];
   if (value === undefined || value === null || value === '') return '-';

@@ -126,8 +126,9 @@ async function runLine(argv: readonly string[], env: Environment, terminal: Term
         );
       return await body(context, input);
     } catch (error) {
+      const { fitFailure, noteOtherMajor } = await import('./text/advice.ts');
+      await noteOtherMajor(error, context);
       if (!(error instanceof Failure)) throw error;
-      const { fitFailure } = await import('./text/advice.ts');
       const failure = error instanceof Refusal ? asTyped(error, command.flags ?? []) : error;
       throw await fitFailure(withTokenNote(failure, input.text('recovery-token-file')), context).catch(
         () => failure,

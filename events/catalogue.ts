@@ -255,7 +255,6 @@ export const CATALOGUE = {
     ClientNetworksSet,
     'A full member set the client networks of a peer.',
   ),
-  // Members of 1.7 to 1.10 would refuse a new type from a limited member, so a full member writes it.
   'peer.forward_rules_set': row(
     'config',
     1,
@@ -333,7 +332,7 @@ export const CATALOGUE = {
   ),
   'site.standby_hub_set': row('config', 1, SiteStandbyHubSet, 'The standby hub of the sites was set.'),
   'site.link_set': row('config', 1, SiteLinkSet, 'Two branches were linked directly, or unlinked.'),
-  'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added. Older agents ignore it.'),
+  'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added.'),
   'access.rule_deleted': row('config', 1, AccessRuleDeleted, 'An access rule was deleted.'),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
@@ -376,14 +375,9 @@ export const CATALOGUE = {
     'config',
     1,
     RouteNarrowAdded,
-    'A narrowed route (with a protocol, ports, or exceptions) was added to a service. Older agents ignore it.',
+    'A narrowed route (with a protocol, ports, or exceptions) was added to a service.',
   ),
-  'route.site_added': row(
-    'config',
-    1,
-    RouteSiteAdded,
-    'A route that names a site was added to a service. Older agents ignore it.',
-  ),
+  'route.site_added': row('config', 1, RouteSiteAdded, 'A route that names a site was added to a service.'),
   'route.choice_set': row(
     'config',
     1,
@@ -409,7 +403,7 @@ export const CATALOGUE = {
     'config',
     1,
     CredentialIssued,
-    'An OAuth2 client with the scope `audit.read` or `history.read` was created. Older agents ignore it.',
+    'An OAuth2 client with the scope `audit.read` or `history.read` was created.',
     'credential',
   ),
   'credential.named': row(

@@ -1,14 +1,12 @@
 /** Where carriers and the tunnel may dial a peer. */
 
-import { supports } from '../src/vocabulary/features.ts';
 import { splitAddress } from '../src/vocabulary/net/address.ts';
-import { type DataEndpoint, type DataPorts, DEFAULT_PORTS } from '../src/vocabulary/net/data-ports.ts';
+import { type DataEndpoint, DEFAULT_PORTS } from '../src/vocabulary/net/data-ports.ts';
 import { authorityOf } from '../src/vocabulary/net/endpoint.ts';
 import type { PeerView } from './views.ts';
 
-/** The port of the peer's API at one of its hosts. Undefined for an agent that takes no links there. */
+/** The port of the peer's API at one of its hosts. */
 export function apiPortOf(peer: PeerView, host: string): number | undefined {
-  if (!supports(peer.agent_version, 'apiLinks')) return undefined;
   const withPort = (url: string): string =>
     /:\d+$/.test(url) ? authorityOf(url) : `${authorityOf(url)}:${url.startsWith('https:') ? 443 : 80}`;
   const all = [peer.address, peer.inside_address ?? [], peer.endpoints]
@@ -20,11 +18,9 @@ export function apiPortOf(peer: PeerView, host: string): number | undefined {
 /**
  * The recorded address, and then the other hosts of gossip's `endpoints`.
  *
- * @param own the ports on which this host listens. An agent before v1.6.0 announces none, and needs the same everywhere.
  * @param dialed the URL at which gossip last reached the peer. Traffic follows it to the private address of a peer behind NAT.
  */
-export function dataEndpointsOf(peer: PeerView, own: DataPorts, dialed?: string): DataEndpoint[] {
-  const usual = supports(peer.agent_version, 'announcedPorts') ? DEFAULT_PORTS : own;
+export function dataEndpointsOf(peer: PeerView, dialed?: string): DataEndpoint[] {
   const { inside_address: inside } = peer;
   const at = (address: string): DataEndpoint => {
     const [tproxy, tunnel] =
@@ -34,8 +30,8 @@ export function dataEndpointsOf(peer: PeerView, own: DataPorts, dialed?: string)
     return {
       // An endpoint may lack a port.
       host: splitAddress(/:\d+$/.test(address) ? address : `${address}:80`).host,
-      tproxy_port: tproxy ?? usual.tproxy_port,
-      tunnel_port: tunnel ?? usual.tunnel_port,
+      tproxy_port: tproxy ?? DEFAULT_PORTS.tproxy_port,
+      tunnel_port: tunnel ?? DEFAULT_PORTS.tunnel_port,
     };
   };
   const first = inside !== undefined && dialed?.endsWith(`//${inside}`) ? inside : peer.address;

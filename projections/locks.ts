@@ -1,7 +1,3 @@
-/** Questions about locked services. Pure, but for `hostEnforcesLocks`, which reads a log. */
-import { CATALOGUE } from '../events/catalogue.ts';
-import type { LogReader } from '../events/log/contract.ts';
-import { supports } from '../src/vocabulary/features.ts';
 import { addressHex, prefixLength } from '../src/vocabulary/net/cidr.ts';
 import {
   type AnyChoice,
@@ -11,26 +7,6 @@ import {
 } from '../src/vocabulary/net/route-choice.ts';
 import { classOfRoute } from './desired/firewall.ts';
 import { compareClasses } from './desired/precedence.ts';
-import { Fold } from './fold.ts';
-import { fullMembers, isLimited } from './roles.ts';
-import type { PeerView, Views } from './views.ts';
-
-export const hasLocks = (views: Pick<Views, 'services'>): boolean =>
-  views.services.list().some(({ locked }) => locked);
-
-/** The full members that would make a site's change to a locked service. */
-export const ignoringLocks = (views: Pick<Views, 'peers' | 'services'>): readonly PeerView[] =>
-  hasLocks(views)
-    ? fullMembers(views).filter((peer) => peer.registered && !supports(peer.agent_version, 'serviceLocks'))
-    : [];
-
-/** Whether the host of a log is a full member of a cluster with a locked service. */
-export function hostEnforcesLocks(log: Pick<LogReader, 'pages' | 'claims' | 'origin'>): boolean {
-  const fold = new Fold(log.claims());
-  const types = Object.keys(CATALOGUE).filter((type) => type.startsWith('service.'));
-  for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
-  return hasLocks(fold) && !isLimited(fold, log.origin);
-}
 
 type Route = Parameters<typeof classOfRoute>[0] & AnyChoice;
 

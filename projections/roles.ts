@@ -1,14 +1,10 @@
-/** Questions about the roles of members. */
-
-import type { LogReader } from '../events/log/contract.ts';
-import { standingOf } from '../events/roles/standing.ts';
 import type { PeerId } from '../src/vocabulary/brand.ts';
 import type { PeerView, Views } from './views.ts';
 
 export const isLimited = (views: Pick<Views, 'roles'>, peer: PeerId): boolean =>
   views.roles().terms.has(peer);
 
-/** Whether a member is or was limited. An agent before v1.7 would then apply the events that the others refuse. */
+/** Whether a member is or was limited. */
 export const usesRoles = (views: Pick<Views, 'roles'>): boolean => views.roles().spans.size > 0;
 
 export const fullMembers = (views: Pick<Views, 'peers'>): readonly PeerView[] =>
@@ -23,7 +19,3 @@ export function unreviewedRefusals(views: Pick<Views, 'roles'>, peer: PeerId) {
   const refused = refusals.get(peer);
   return refused && refused.last.seq > (terms.get(peer)?.reviewed ?? refused.last.seq) ? refused : undefined;
 }
-
-/** `usesRoles` for a log without an agent. */
-export const logUsesRoles = (log: Pick<LogReader, 'claims'>): boolean =>
-  standingOf(log.claims()).spans.size > 0;

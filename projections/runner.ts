@@ -6,7 +6,6 @@ import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../src/scheduling/slices.ts';
 import type { PeerId, Position, ServiceId } from '../src/vocabulary/brand.ts';
 import type { Clock } from '../src/vocabulary/clock.ts';
-import { supports } from '../src/vocabulary/features.ts';
 import { accessPolicy } from './access/policy.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
@@ -20,6 +19,7 @@ import { compareMoments, type StateDifference } from './history/difference.ts';
 import { contestedFields, explainConflict, type FieldOutcome } from './history/explain.ts';
 import { type EventSource, type Moment, pagesAfter } from './history/past.ts';
 import { foldAll, type ProjectionName, type Replayed, replay, settled } from './history/replay.ts';
+import { exceptsSites } from './sites/matches.ts';
 import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshots/snapshot.ts';
 import { createWaypoints, type WaypointLog, type Waypoints } from './snapshots/waypoints.ts';
 import type { Views } from './views.ts';
@@ -434,7 +434,7 @@ class Runner implements Projections {
         one.site_id,
         one.is_active_gateway,
         one.id === this.#local && one.forward_rules,
-        one.site_id && supports(one.agent_version, 'internetRoutes'),
+        one.site_id && exceptsSites(one.agent_version),
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
     return JSON.stringify([peers, this.#fold.sites().layout, this.#fold.sites().blocked, rules]);

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { FILES, FIRST_FORMAT } from '../../src/audit/bundle.ts';
 import { reportPage } from '../../src/audit/report-page.ts';
 import { type ReportSummary, readReportSummary } from '../../src/audit/summary.ts';
-import { isOlder, supports } from '../../src/vocabulary/features.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import { linesOf } from '../files/audit-files.ts';
 import { counted } from '../text/audit-verdict.ts';
 import { type OpenedBundle, textIn } from './bundle.ts';
@@ -100,7 +100,7 @@ export async function checkReport(
   if (index.format === FIRST_FORMAT) {
     const missing = await missingRows(pathOf(FILES.report), report.essential);
     // An older program can still make such a bundle with a newer agent.
-    return supports(records.version, 'recordCopies')
+    return !isOlder(records.version, '1.10.0')
       ? { level: 'rows', faults: missing, warnings: [] }
       : { level: 'rows', faults: [], warnings: missing };
   }
@@ -111,7 +111,7 @@ export async function checkReport(
   const isOld =
     isOlder(index.written_by, version) &&
     isOlder(records.version, version) &&
-    supports(index.written_by, 'recordCopies');
+    !isOlder(index.written_by, '1.10.0');
   const hasRoutes = await hasRows(
     pathOf(FILES.routes),
     await routeLines(findings.own, () => ''),

@@ -13,9 +13,9 @@ import {
 } from '../../src/audit/bundle.ts';
 import { readBuild } from '../../src/version.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { isOlder } from '../../src/vocabulary/features.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { Failure, systemReason, usageFailure } from '../failure.ts';
@@ -32,17 +32,8 @@ import { reportOf, routeLines } from './report.ts';
 
 const SINGLE_HOST_FLAGS = ['after', 'type', 'actor', 'format', 'db', 'key'];
 
-async function requestSeal(client: Client, sums: string) {
-  const { status, body } = await client.call('POST', '/v1/audit/seal', {
-    body: { sha256: hash('sha256', sums) },
-    accept: [404, 405],
-  });
-  if (status === 200) return body;
-  throw new Failure(
-    EXIT.general,
-    'this agent is older than 1.9 and cannot sign an audit bundle. Upgrade it, or name a newer member with --peer.',
-  );
-}
+const requestSeal = (client: Client, sums: string) =>
+  client.post('/v1/audit/seal', { body: { sha256: hash('sha256', sums) } });
 
 /** The parts of some peers under their names in the archive. */
 function named(directory: 'members' | 'copies', { records }: Gathered, parts: ReadonlyMap<string, Part>) {

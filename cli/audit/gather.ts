@@ -8,7 +8,7 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import { MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import type { Answer, ItemOf } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { Failure, Refusal } from '../failure.ts';
+import { Failure } from '../failure.ts';
 import { askMembers, membersAmong } from '../members/members.ts';
 import type { Report } from '../output/progress.ts';
 import { type Part, writePart } from './archive.ts';
@@ -53,15 +53,13 @@ async function routeUsage(client: Client): Promise<Usage> {
     return (await client.get('/v1/usage/routes')).routes;
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return error instanceof Refusal && error.status === 404
-      ? 'its agent is too old to measure routes'
-      : error.message;
+    return error.message;
   }
 }
 
-/** An agent before 1.10 keeps no copies, and a busy one must not fail the export. */
+/** A busy agent must not fail the export. */
 async function offersOf(holder: Client): Promise<readonly Offer[]> {
-  const { status, body } = await holder.call('GET', '/v1/copies', { accept: [404, 503] });
+  const { status, body } = await holder.call('GET', '/v1/copies', { accept: [503] });
   return status === 200 ? body.copies.map((one) => ({ ...one, holder })) : [];
 }
 

@@ -358,43 +358,16 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     return Object.assign(withoutCredentials(failure, why), { lacksCredential: true });
   };
 
-  /** The agents that are known to store a reason. One that forwards a request checks its target itself. */
-  const takesReasons = new Set<string>();
-
-  const sendWithReason = async (request: Request, reason: string): Promise<Answer> => {
-    const { base } = request;
-    const [{ requireReasons }, { REASON_HEADER }] = await Promise.all([
-      import('./reason.ts'),
-      import('../../events/explanation.ts'),
-    ]);
-    if (!takesReasons.has(base)) {
-      const read = async (path: string) =>
-        Object(
-          parseBody(await exchange.send({ method: 'GET', base, path, headers: headersOf({}, false) }), base),
-        );
-      // Before its bootstrap an agent has no identity.
-      requireReasons(
-        base,
-        (await read('/v1/cluster/identity')).version ?? (await read('/v1/openapi.json')).info?.version,
-      );
-      takesReasons.add(base);
-    }
-    return exchange.send({
-      ...request,
-      headers: { ...request.headers, [REASON_HEADER]: encodeURIComponent(reason) },
-    });
-  };
-
   /** `Body` is taken on trust: tests check the agent's own answers against the schemas, and the agent checks those of other members. */
   const call = async <Body>(method: Request['method'], path: string, how: CallOptions = {}) => {
     const send = async () => {
-      const request = await requestOf(method, path, how);
-      const reason = method === 'GET' ? undefined : options.reason;
-      return anywhere(
-        (base) =>
-          reason ? sendWithReason({ ...request, base }, reason) : exchange.send({ ...request, base }),
-        method === 'GET',
-      );
+      const { headers, ...request } = await requestOf(method, path, how);
+      const reason = method !== 'GET' && options.reason;
+      if (reason) {
+        const { REASON_HEADER } = await import('../../events/explanation.ts');
+        Object.assign(headers, { [REASON_HEADER]: encodeURIComponent(reason) });
+      }
+      return anywhere((base) => exchange.send({ ...request, headers, base }), method === 'GET');
     };
     let answer = await send();
     if (renewable(answer.status)) answer = await send();
@@ -404,7 +377,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       throw explain401(refusal(status, body, answered.base));
     if (status !== 204 && !isRow(body))
       throw connectionFailure(
-        `this CLI cannot read the agent's response to ${method} ${path}. The two versions may differ. Run 'arctic version' here and on the agent's host.`,
+        `this CLI cannot read the agent's response to ${method} ${path}. Check the address.`,
       );
     bytesRead += answer.text.length;
     return { status, body: body as Body };
@@ -431,7 +404,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         const items = isRow(page) ? page[key] : undefined;
         if (!isRow(page) || !Array.isArray(items))
           throw connectionFailure(
-            `the response from ${answered.base}${path} has no '${key}' list. The agent may be a different version than this CLI.`,
+            `the response from ${answered.base}${path} has no '${key}' list. Check the address.`,
           );
         onPage?.(page as never);
         yield* items;

@@ -252,6 +252,10 @@ export async function createContext(input: Input, around: Surroundings): Promise
       if (!/^y(es)?$/i.test(answer?.trim() ?? ''))
         throw new Failure(EXIT.general, 'cancelled; nothing was changed.');
     },
+    async agentVersion() {
+      const asked = clients.at(-1)?.get('/v1/cluster/identity', { open: true, timeoutMs: 2_000 });
+      return (await asked?.catch(() => undefined))?.version;
+    },
     async close() {
       await Promise.all(clients.map((client) => client.close()));
     },

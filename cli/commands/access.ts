@@ -2,8 +2,7 @@ import type { AccessAction } from '../../src/vocabulary/access.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { choiceText } from '../../src/vocabulary/net/route-choice.ts';
 import { endText, namedRuleText } from '../../src/vocabulary/text/access-text.ts';
-import { type AccessRule, requireAccessRules } from '../client/access-support.ts';
-import type { Client } from '../client/client.ts';
+import { accessRulesOf } from '../client/access-support.ts';
 import { readReason } from '../client/reason.ts';
 import type { Run } from '../command.ts';
 import { mayChange } from '../effect/preview.ts';
@@ -13,11 +12,6 @@ import type { Column } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { ago } from '../parse/duration.ts';
 import { withinSiteNote } from '../text/access-changes.ts';
-
-async function readRules(client: Client): Promise<readonly AccessRule[]> {
-  await requireAccessRules(client);
-  return (await client.get('/v1/access-rules')).rules;
-}
 
 const columnsAt = (now: number): readonly Column<RuleWithUsage>[] => [
   { title: 'ID', value: ({ id }) => String(id ?? '-') },
@@ -36,7 +30,7 @@ const columnsAt = (now: number): readonly Column<RuleWithUsage>[] => [
 
 export const list: Run = async (context) => {
   const client = await context.client();
-  const rules = await withUsage(context, client, await readRules(client));
+  const rules = await withUsage(context, client, await accessRulesOf(client));
   await context.output.table(
     rules,
     columnsAt(context.clock.now()),
@@ -57,7 +51,7 @@ const adding =
       reason: readReason(input, context.env),
     };
     const client = await context.client();
-    const rules = await readRules(client);
+    const rules = await accessRulesOf(client);
     const change = { method: 'POST', path: '/v1/access-rules', body } as const;
     if (!(await mayChange(context, input, client, change))) return EXIT.success;
     const { sites = [] } = (await client.get('/v1/sites').catch(() => undefined)) ?? {};
@@ -83,7 +77,7 @@ export const remove: Run = async (context, input) => {
   if (!/^([1-9]\d{0,14}|rule_\w{26})$/.test(name))
     throw usageFailure(`'${name}' is not the number of an access rule; see: arctic access list`);
   const client = await context.client();
-  const rule = (await readRules(client)).find(({ id, key }) => [String(id), key].includes(name));
+  const rule = (await accessRulesOf(client)).find(({ id, key }) => [String(id), key].includes(name));
   const change = { method: 'DELETE', path: `/v1/access-rules/${name}` } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   await client.delete(change.path);

@@ -1,10 +1,8 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Client } from '../client/client.ts';
 import { peerId } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
-import { Failure, Refusal } from '../failure.ts';
 
 const isLoopback = (base: string): boolean => /^(localhost|127\..*|\[::1\])$/.test(new URL(base).hostname);
 
@@ -18,16 +16,11 @@ function addressOf(client: Client): string {
 
 export const signInLink: Run = async (context, input) => {
   const client = await context.hostClient();
-  const { secret, ...link } = await client
-    .post('/v1/console/links', { body: {}, direct: true, newToken: true })
-    .catch((error: unknown) => {
-      if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
-      throw new Failure(
-        EXIT.general,
-        `the agent at ${client.endpoint().base} is older than 1.6 and cannot create sign-in links. ` +
-          'Upgrade the agent, or open its /console page in a browser and sign in with a credential.',
-      );
-    });
+  const { secret, ...link } = await client.post('/v1/console/links', {
+    body: {},
+    direct: true,
+    newToken: true,
+  });
   const peer = input.text('peer');
   const base = addressOf(client);
   const query = new URLSearchParams({ ...(peer && { host: await peerId(peer, client) }), secret });

@@ -114,10 +114,9 @@ function trafficLines(
   ];
 }
 
-/** An agent before 1.7 counts no traffic. */
 function describeTraffic(answer: Drift | DriftThen, output: Context['output']): string {
   const { traffic } = answer;
-  if (traffic === undefined || ('at' in answer && traffic.length === 0)) return '';
+  if ('at' in answer && traffic.length === 0) return '';
   const { red, green } = output.style;
   const state = traffic.length === 0 ? green('no difference') : red(differenceCount(traffic.length));
   return `${[`traffic: ${state}`, ...traffic.flatMap((one) => trafficLines(one, !('at' in answer), output))].join('\n')}\n`;
@@ -138,7 +137,6 @@ function describeEndedTraffic(answer: Drift | DriftThen, output: Context['output
 }
 
 function describeRepairs(answer: Drift | DriftThen, { style, columns }: Context['output']): string {
-  // An agent of version 1.4 reports no repairs.
   const { repaired = [], repaired_count: all = 0, repaired_since: since } = answer;
   if (all === 0 || since === undefined) return '';
   const lines = ['', style.yellow(`Repaired since ${utcText(since)}:`)];
@@ -189,8 +187,7 @@ function describeThen(answer: DriftThen, { style }: Context['output']): string {
 interface Question {
   readonly isFile: boolean;
   readonly query: { readonly at: string } | { readonly since: string | undefined };
-  /** Undefined: every member is asked. Otherwise the name for a host that is too old to give its own. */
-  readonly host: string | undefined;
+  readonly asksAll: boolean;
 }
 
 const describeHost = (name: string, answer: Drift | DriftThen, { output }: Context): string =>
@@ -209,17 +206,14 @@ function describeMember({ name, answer, error }: Reply<Drift | DriftThen>, conte
 async function look(
   context: Context,
   client: Client,
-  { query, host, isFile }: Question,
+  { query, asksAll, isFile }: Question,
   heading = '',
 ): Promise<number> {
   const ask = (one: Client) => one.get('/v1/drift', { query });
-  if (host !== undefined) {
+  if (!asksAll) {
     const answer = await ask(client);
     if ('at' in query) notePastEnd(context, query.at, answer as DriftThen);
-    await context.output.either(
-      answer,
-      () => `${heading}${describeHost(answer.host ?? host, answer, context)}`,
-    );
+    await context.output.either(answer, () => `${heading}${describeHost(answer.host, answer, context)}`);
     return answer.drift ? EXIT.different : EXIT.success;
   }
   const asked = isFile
@@ -269,12 +263,7 @@ export const drift: Run = async (context, input) => {
     );
   const client = await context.hostClient();
   if (isFile && all && !client.reachesMembers) throw usageFailure(ONE_HOST);
-  const { peerName, base } = client.endpoint();
-  const question = {
-    isFile,
-    query: at === undefined ? { since } : { at },
-    host: all ? undefined : (input.text('peer') ?? peerName ?? base),
-  };
+  const question = { isFile, query: at === undefined ? { since } : { at }, asksAll: all };
   const exit = await look(context, client, question);
   return input.flag('watch') ? watch(context, client, question) : exit;
 };

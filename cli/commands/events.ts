@@ -24,7 +24,7 @@ import {
 } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { eventFields, eventLine } from '../text/event-line.ts';
-import { explainOlderAgent, lacksParameter, noteLate, readEffective } from '../text/late-note.ts';
+import { noteLate, readEffective } from '../text/late-note.ts';
 
 async function filtersOf(context: Context, input: Input, client: Client) {
   const origin = input.text('origin');
@@ -35,22 +35,9 @@ async function filtersOf(context: Context, input: Input, client: Client) {
     type: input.text('type'),
     actor: await readName(context, input, 'actor', find),
     entity,
-    related: entity?.startsWith('svc_') && (await knowsRelated(context, client)) ? true : undefined,
+    related: entity?.startsWith('svc_') ? true : undefined,
     origin: origin === undefined ? undefined : await peerId(origin, client),
   };
-}
-
-async function knowsRelated(context: Context, client: Client): Promise<boolean> {
-  try {
-    await client.get('/v1/events', { query: { related: true, limit: 1 } });
-    return true;
-  } catch (error) {
-    if (!lacksParameter(error, 'related')) throw error;
-    context.terminal.note(
-      "Note: this agent is older than 1.6, so it lists a service's events without those of its routes.",
-    );
-    return false;
-  }
 }
 
 /** Prints one event: a line for people, one JSON or YAML document for machines. */
@@ -97,17 +84,13 @@ export const list: Run = async (context, input) => {
   const rows = client.pages('/v1/events', 'events', query, (page) => {
     late ??= page.late;
   });
-  try {
-    for await (const row of rows) {
-      // One array, written as it arrives: a log may be larger than memory.
-      if (format === 'yaml') await context.output.either([row], () => '');
-      else if (format === 'json')
-        context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${escaped(JSON.stringify(row))}`);
-      else await print(row);
-      if (++shown >= most) break;
-    }
-  } catch (error) {
-    explainOlderAgent(error);
+  for await (const row of rows) {
+    // One array, written as it arrives: a log may be larger than memory.
+    if (format === 'yaml') await context.output.either([row], () => '');
+    else if (format === 'json')
+      context.terminal.data(`${shown === 0 ? '[' : ','}\n  ${escaped(JSON.stringify(row))}`);
+    else await print(row);
+    if (++shown >= most) break;
   }
   if (format === 'yaml' && shown === 0) await context.output.either([], () => '');
   if (format === 'json') context.terminal.data(shown === 0 ? '[]\n' : '\n]\n');

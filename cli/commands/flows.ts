@@ -38,7 +38,7 @@ const FLOWS: readonly Column<Flow>[] = [
   { title: 'WAITS', value: (row) => show(row, 'limiter_waits'), dispensable: 6 },
   {
     title: 'RETAINED',
-    value: (row) => (row.resumable ? sizeText(row.retained_bytes ?? 0) : '-'),
+    value: (row) => (row.resumable ? sizeText(row.retained_bytes) : '-'),
     dispensable: 7,
   },
 ];

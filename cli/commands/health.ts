@@ -1,6 +1,5 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Run } from '../command.ts';
-import { Failure } from '../failure.ts';
 import { show } from '../fields.ts';
 
 export const health: Run = async (context, input) => {
@@ -14,11 +13,6 @@ export const health: Run = async (context, input) => {
   });
   const healthy = status === 200;
   const checks = 'checks' in answer ? answer.checks : [];
-  if (exits && !checks.some(({ name }) => name === 'exits'))
-    throw new Failure(
-      EXIT.general,
-      "this agent is too old for --exits. Run 'arctic agent upgrade' on the agent's host.",
-    );
   const { style } = context.output;
   await context.output.either(answer, () => {
     const width = Math.max(0, ...checks.map((check) => show(check, 'name').length)) + 2;

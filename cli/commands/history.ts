@@ -19,7 +19,6 @@ import { emptyHint, type Range, rangeText, readRange, unknownName } from '../par
 import type { Input } from '../parse/input.ts';
 import { checkPositions, readWholeMoment } from '../parse/moment.ts';
 import { ruleLines } from '../text/access-lines.ts';
-import { noteUndated } from '../text/late-note.ts';
 import { speedLines } from '../text/speed.ts';
 import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
 import { FILTERS, timeline } from './timeline.ts';
@@ -144,7 +143,6 @@ export const history: Run = async (context, input) => {
   const unknown = answer.network === null && answer.matches.length === 0;
   await context.output.either(answer, () => (unknown ? '' : describe(answer, events, range, context)));
   if (unknown) context.terminal.note(`Note: ${unknownName(input.arg(0), 'entity', answer)}`);
-  if (answer.network !== null) noteUndated(context, answer, range.until ?? range.since);
   for (const [shown, all, what] of [
     [answer.access.length, answer.access_count, 'periods of access'],
     [answer.events.length, answer.event_count, 'events'],

@@ -2,12 +2,10 @@
 
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { FEATURES, supports } from '../../src/vocabulary/features.ts';
 import { splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import { pick } from '../client/resolve.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -73,7 +71,6 @@ function place(address: string, gateway: string, networks: readonly LocalNetwork
 
 export const keepalived: Run = async (context, input) => {
   const client = await context.hostClient();
-  await requireSites(client);
   const [{ sites }, identity, peers] = await Promise.all([
     client.get('/v1/sites'),
     client.get('/v1/cluster/identity'),
@@ -92,13 +89,6 @@ export const keepalived: Run = async (context, input) => {
     throw new Failure(
       EXIT.general,
       `site ${site.name} has no shared address. To set it, run: arctic sites update ${word} --shared-address ADDRESS`,
-    );
-  // An older agent always passes the check, so the address would move to it whenever another site fails.
-  const old = gateways.find(({ agent_version }) => !supports(agent_version, 'pairCheck'));
-  if (old !== undefined)
-    throw new Failure(
-      EXIT.general,
-      `${old.name} does not support ${FEATURES.pairCheck.title}. Upgrade it to v${FEATURES.pairCheck.since} or later.`,
     );
   const addresses = [site.shared_address, ...(input.list('also') ?? [])].map((given) => {
     const address = canonicalIp(given);

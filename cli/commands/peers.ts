@@ -2,10 +2,10 @@ import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { isOlder } from '../../src/vocabulary/features.ts';
 import { ADDRESS_FORM, formatAddress } from '../../src/vocabulary/net/address.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
 import { roleText } from '../../src/vocabulary/text/role-text.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { Peer } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
@@ -33,7 +33,7 @@ import { mergeNotice } from '../text/merge-notice.ts';
 import { pathTables } from '../text/paths.ts';
 import { lineText, withServices } from '../text/peer-line.ts';
 import { reachedColumn, reachedText } from '../text/reached.ts';
-import { noteUplinks, oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
+import { oldPeer, replacedText, revokedLine, succeed, warnOfKept } from './replace.ts';
 import { noteVacantSites } from './sites.ts';
 
 export const paintState = (state: string, style: Style): string => {
@@ -212,7 +212,6 @@ export const add: Run = async (context, input) => {
   if (replaced) {
     const moved = servicesOf(services, replaced);
     context.terminal.note(replacedText(context, { deleted: replaced.id, successor: row, services: moved }));
-    noteUplinks(context, replaced, row);
   }
   const done = replaced
     ? undefined
@@ -274,9 +273,7 @@ export const remove: Run = async (context, input) => {
   const question = `Remove peer ${label} from the cluster?`;
   const change = { method: 'DELETE', path: `/v1/peers/${encodeURIComponent(id)}`, question } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
-  const answer = await client.delete(change.path);
-  // An agent of an earlier release answers nothing, and revokes nothing.
-  const row = answer ?? { deleted: id, revoked_credentials: [], kept_credential: null };
+  const row = await client.delete(change.path);
   await context.output.either(row, () => `Peer ${label} removed.\n${revokedLine(row)}`);
   warnOfKept(context, row);
   await noteVacantSites(context, client);

@@ -2,7 +2,6 @@
 
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { likenessOf } from '../../src/vocabulary/succession.ts';
 import { roleText } from '../../src/vocabulary/text/role-text.ts';
 import type { Answer, Peer } from '../answers.ts';
@@ -26,7 +25,6 @@ import {
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import { untilTrue } from '../setup/background.ts';
-import { uplinksCommand } from '../text/paths.ts';
 
 type Removed = Answer<'DELETE /v1/peers/:id'>;
 type Replaced = Answer<'POST /v1/peers/:id/replace'>;
@@ -63,8 +61,7 @@ export async function oldPeer(client: Client, wanted: string, successor?: string
 async function deciderOf(client: Client, old: Peer, successor: Peer): Promise<Record<string, string>> {
   if (old.role !== 'limited' || !successor.is_local || successor.role === 'limited') return {};
   const other = (await client.list('/v1/peers', 'peers')).find(
-    ({ is_local, role, state, agent_version }) =>
-      !is_local && role === 'full' && state === 'active' && supports(agent_version, 'admissionTerms'),
+    ({ is_local, role, state }) => !is_local && role === 'full' && state === 'active',
   );
   return other === undefined ? {} : { 'x-arctic-peer': other.id };
 }
@@ -87,9 +84,7 @@ export async function requestReplace(
       ARRIVAL_MS,
       async () => (await client.get(path)).role === 'limited',
     );
-  if (old.role !== 'limited' || answer.successor.role === 'limited') return answer;
-  // An agent before v1.8 does not pass the role on.
-  return { ...answer, successor: await client.put(path, { body: { role: old.role, reach: old.reach } }) };
+  return answer;
 }
 
 export function replacedText(
@@ -104,16 +99,6 @@ export function replacedText(
 
 const replacedLines = (context: Context, answer: Replaced): string =>
   `${replacedText(context, answer)}\n${revokedLine(answer)}`;
-
-/** An older agent passes no uplinks on, and an older successor takes none. */
-export function noteUplinks({ terminal }: Context, old: Peer, successor: Peer): void {
-  if (old.uplinks?.length && !successor.uplinks?.length)
-    terminal.note(
-      printable(
-        `Note: the old peer had uplinks. Once the new host runs v1.7 or later, run: ${uplinksCommand(successor.name, old)}`,
-      ),
-    );
-}
 
 interface Joined {
   /** The values of --replace and --name. */
@@ -142,7 +127,6 @@ export async function succeed(
     );
     terminal.note(replacedLines(context, answer).trimEnd());
     warnOfKept(context, answer);
-    noteUplinks(context, from, answer.successor);
     return answer;
   };
   if (old !== undefined) {
@@ -201,7 +185,6 @@ export const replace: Run = async (context, input) => {
   const answer = await requestReplace(client, old, successor);
   await context.output.either(answer, () => replacedLines(context, answer));
   warnOfKept(context, answer);
-  noteUplinks(context, old, answer.successor);
   await rememberPeers(context, client, await client.list('/v1/peers', 'peers'));
   return EXIT.success;
 };

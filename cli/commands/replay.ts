@@ -16,7 +16,7 @@ import { type Find, findOn } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
 import { actorText } from '../text/event-line.ts';
-import { explainOlderAgent, noteLate, readEffective } from '../text/late-note.ts';
+import { noteLate, readEffective } from '../text/late-note.ts';
 import { changeLines } from './timeline.ts';
 
 /** Default time-out of requests that fold the whole log, at about 10 s for a million events. */
@@ -45,9 +45,7 @@ interface Source {
 async function agentSource(context: Context, timeoutMs?: number): Promise<Source> {
   const client = await context.hostClient(timeoutMs);
   const ask = ({ until, projection, diffWith, effective }: Question) =>
-    client
-      .get('/v1/replay', { query: { until, projection, diff_with: diffWith, effective } })
-      .catch(explainOlderAgent);
+    client.get('/v1/replay', { query: { until, projection, diff_with: diffWith, effective } });
   return {
     find: findOn(client),
     state: async (question) => (await ask(question)) as Replayed,
@@ -246,7 +244,6 @@ function networksText({ networks }: StateCompared, style: Style): string {
   return `\n${style.bold("local networks in this host's routes:")}\n${[...lines, by].join('\n')}\n`;
 }
 
-/** An older agent tells no effect. */
 const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Context): string =>
   effect && (changes.length > 0 || effect.changes.length > 0)
     ? `\n${effectText(effect, output.style, clock.now(), false)}\n`

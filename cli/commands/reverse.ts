@@ -63,7 +63,7 @@ async function requestReverse<Result>(
       return post(path, { body: { ...body, client_cidrs } });
     }
     return post(path, { body, headers: { 'x-arctic-peer': source_peer_id } }).catch((second: unknown) => {
-      // An entry that is down or too old leaves the first advice standing.
+      // An entry that is down leaves the first advice standing.
       const isSilent = second instanceof Failure && second.exit === EXIT.connection;
       throw isSilent || (second instanceof Refusal && [403, 404].includes(second.status)) ? error : second;
     });

@@ -2,14 +2,13 @@ import { droppedText, printable } from '../../events/text/describe.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { AnswerTo } from '../answers.ts';
 import type { Run } from '../command.ts';
-import { Failure, Refusal } from '../failure.ts';
 import { askedHostText } from '../parse/named-host.ts';
 
 type Plan = AnswerTo<'GET /v1/cluster/rewind'>;
 
 const NO_FORK = "This host's history has not forked. Nothing was changed.\n";
 
-function changesText({ changes = [], incomplete = [] }: Partial<Plan>): readonly string[] {
+function changesText({ changes, incomplete }: Plan): readonly string[] {
   const lines = changes.map((change) => `  ${change.repeated ? '!' : '-'} ${droppedText(change)}`);
   if (changes.some(({ repeated }) => repeated))
     lines.push(
@@ -33,15 +32,9 @@ const planText = (plan: Plan, members: boolean): string =>
   ].join('\n');
 
 function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boolean): string {
-  const { from_seq, aside, changes, dropped, unlisted } = answer;
+  const { from_seq, aside } = answer;
   if (from_seq === null) return NO_FORK;
-  // An agent before 1.9 lists only the first of its own changes.
-  const list = changes
-    ? changesText(answer)
-    : [
-        ...dropped.map((sentence) => `  ${printable(sentence)}`),
-        ...(unlisted ? [`  and ${unlisted} more`] : []),
-      ];
+  const list = changesText(answer);
   return [
     ...(isShown || list.length === 0 ? [] : ['Dropped these changes:', ...list]),
     aside === null
@@ -58,34 +51,23 @@ export const rewind: Run = async (context, input) => {
   const choice = { members, ...(input.toggle('repeat') === false && { repeat: false }) };
   const isDryRun = input.flag('dry-run');
   const asks = context.terminal.canAsk && !input.flag('yes');
-  const plan = await client.get('/v1/cluster/rewind', { query: choice }).catch((error: unknown) => {
-    if (!(error instanceof Refusal) || ![404, 405].includes(error.status)) throw error;
-    return undefined;
-  });
+  const plan = await client.get('/v1/cluster/rewind', { query: choice });
   if (isDryRun) {
-    if (plan === undefined)
-      throw new Failure(EXIT.general, '--dry-run needs v1.9.0 or later on the agent. Nothing was changed.');
     await context.output.either(plan, () =>
       plan.from_seq === null ? NO_FORK : `${planText(plan, members)}\n\nDry run: nothing was changed.\n`,
     );
     return EXIT.success;
   }
-  const isShown = asks && plan?.from_seq != null;
+  const isShown = asks && plan.from_seq !== null;
   if (isShown) context.terminal.note(planText(plan, members));
-  if (plan === undefined)
-    context.terminal.note(
-      'Note: this agent is older than 1.9. It cannot list the changes that the rewind will discard. If ' +
-        'those changes removed a peer, restricted a role or revoked a credential, you must make them ' +
-        'again yourself.',
-    );
   const host = await askedHostText(client);
-  if (!asks || plan?.from_seq !== null)
+  if (!asks || plan.from_seq !== null)
     await context.confirm(
       members
         ? `Keep the history of ${host}, and drop the conflicting history on all members?`
         : `Drop the changes that ${host} has made since its history forked, and restart its agent? Open connections are reset.`,
     );
-  const body = plan === undefined ? { members } : { ...choice, ...(asks && { approved: plan.digest }) };
+  const body = { ...choice, ...(asks && { approved: plan.digest }) };
   const answer = await client.post('/v1/cluster/rewind', { body });
   await context.output.either(answer, () => outcomeText(answer, isShown));
   return EXIT.success;

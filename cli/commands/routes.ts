@@ -10,7 +10,6 @@ import {
 import { addedTexts, DEFAULT_PRIORITY, ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { Route } from '../answers.ts';
 import { serviceId } from '../client/resolve.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
 import { mayChange } from '../effect/preview.ts';
@@ -148,7 +147,6 @@ export const add: Run = async (context, input) => {
       throw usageFailure(`--${flag} is empty. Give a value, or leave the flag out.`);
   const except = input.list('except');
   const routes = (except ? shareExceptions(pairs, except) : pairs).map((pair) => ({
-    // An agent before 1.10 has no default.
     priority: DEFAULT_PRIORITY,
     ...settingsOf(input),
     ...pair,
@@ -158,7 +156,6 @@ export const add: Run = async (context, input) => {
       'a route needs --source-cidr, --dest-cidr, or both. To name a site, use --source-site or --dest-site.',
     );
   const client = await context.client();
-  if (namesSite(input)) await requireSites(client);
   const service = await serviceId(input.requiredText('service'), client);
   const change = { method: 'POST', path: routesPath(service), body: { routes } } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
@@ -178,7 +175,6 @@ export const update: Run = async (context, input) => {
   const body = { ...settingsOf(input), ...changeOfSide(input, 'source'), ...changeOfSide(input, 'dest') };
   if (Object.keys(body).length === 0) throw usageFailure(nothingToChange(ROUTE_SETTINGS));
   const client = await context.client();
-  if (namesSite(input)) await requireSites(client);
   const service = await serviceId(input.requiredText('service'), client);
   const change = {
     method: 'PUT',

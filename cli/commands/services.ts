@@ -181,7 +181,7 @@ export const get: Run = async (context, input) => {
 
 /** A full member makes the change for a limited one, and answers with its own view of the traffic. That of the asked host is shown. */
 async function showChanged(context: Context, client: Client, answer: Service): Promise<void> {
-  const own = answer.verdict?.exits
+  const own = answer.verdict.exits
     ? answer
     : await client.get(`/v1/services/${encodeURIComponent(answer.id)}`).catch(() => answer);
   const row = own.version === answer.version ? own : answer;

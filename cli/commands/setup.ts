@@ -6,7 +6,6 @@ import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
-import { listSites } from '../compose/sites/read.ts';
 import { readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import type { Context } from '../context.ts';
@@ -256,10 +255,7 @@ export const setup: Run = async (outer, input) => {
       ? await writeFirstBackup(work, only.id, issued, world.rootDirectory)
       : undefined;
   const services = () => client.list('/v1/services', 'services');
-  const networksOf = async (peerId?: string) => {
-    const networks = await askNetworks(client, peerId);
-    return networks === 'old' ? [] : (networks ?? []);
-  };
+  const networksOf = async (peerId?: string) => (await askNetworks(client, peerId)) ?? [];
   const isDead = (peer: Peer) => kept.some(({ old, isLikely }) => isLikely && old.id === peer.id);
   const around = {
     peers: peers.filter((peer) => !isDead(peer)),
@@ -305,7 +301,7 @@ export const setup: Run = async (outer, input) => {
   const yaml =
     output.format === 'table'
       ? ''
-      : clusterYaml(peers, await services(), licensePath, await listSites(client));
+      : clusterYaml(peers, await services(), licensePath, await client.get('/v1/sites'));
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;
 };

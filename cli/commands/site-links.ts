@@ -4,7 +4,6 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { pick } from '../client/resolve.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { mayChange } from '../effect/preview.ts';
@@ -62,7 +61,7 @@ async function carriageOf(client: Client, from: Site, to: Site) {
     const direct = carried.find(({ peer_id = '' }) => to.gateway_ids.includes(peer_id));
     if (answers.every((one) => one === undefined)) break;
     seen = { isDirect: direct !== undefined, roundTripMs: direct?.round_trip_ms ?? null };
-    // An entry of 1.10 names its first exit until that has failed for some seconds, so only a round trip proves the path.
+    // An entry names an exit before it has tried it, so only a round trip proves the path.
     proofs = seen.roundTripMs === null ? 0 : proofs + 1;
   }
   return seen;
@@ -86,7 +85,6 @@ async function outcomeOf(client: Client, first: Site, second: Site): Promise<str
 /** Undefined after a dry run. */
 async function setLink(context: Context, input: Input, verb: 'link' | 'unlink') {
   const client = await context.client();
-  await requireSites(client, 'siteLinks');
   const { sites } = await client.get('/v1/sites');
   const ids = [input.arg(0), input.arg(1)].map((wanted) => pick('site', wanted, sites));
   const change = { method: 'POST', path: `/v1/sites/${verb}`, body: { sites: ids } } as const;

@@ -1,6 +1,5 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { pick } from '../client/resolve.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
 import { printable } from '../output/terminal.ts';
@@ -10,7 +9,6 @@ const MAX_SERVICES_SHOWN = 6;
 
 export const rename: Run = async (context, input) => {
   const client = await context.client();
-  await requireSites(client, 'siteRenames');
   async function readNames() {
     const { sites } = await client.get('/v1/sites');
     const byId = (rows: readonly { id: string; name: string }[]) =>

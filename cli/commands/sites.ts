@@ -7,7 +7,6 @@ import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, pick } from '../client/resolve.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { rememberNames } from '../config/known-names.ts';
 import type { Context } from '../context.ts';
@@ -23,8 +22,7 @@ import { noteHiddenStandby } from './site-links.ts';
 type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
 
-const readSites = (client: Client): Promise<Sites> =>
-  requireSites(client).then(() => client.get('/v1/sites'));
+const readSites = (client: Client): Promise<Sites> => client.get('/v1/sites');
 
 async function findSite(client: Client, wanted: string) {
   const answer = await readSites(client);
@@ -60,7 +58,7 @@ const layoutText = ({ layout }: Sites): string =>
       );
 
 const blockedIn = ({
-  blocked_networks = [],
+  blocked_networks,
   remembered_networks = [],
 }: Sites): readonly { readonly cidr: string; readonly site?: string; readonly packets: number | null }[] => [
   ...blocked_networks,
@@ -235,7 +233,6 @@ async function setLayout(
   question?: string,
 ): Promise<number> {
   const client = await context.client();
-  await requireSites(client, body['standby_hub'] === undefined ? 'sites' : 'siteLinks');
   const change = { method: 'POST', path: '/v1/sites/connect', body, ...(question && { question }) } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const answer = await client.post(change.path, change);
@@ -267,7 +264,7 @@ export const connect: Run = (context, input) => {
 export const disconnect: Run = (context, input) =>
   setLayout(context, input, { hub: null }, 'Disconnect all sites?');
 
-/** After the removal of a peer. An older agent has no sites. */
+/** After the removal of a peer. A narrow credential sees no sites. */
 export async function noteVacantSites(context: Context, client: Client): Promise<void> {
   const { sites = [] } = (await client.get('/v1/sites').catch(() => undefined)) ?? {};
   for (const { name } of sites.filter(({ state }) => state === 'no_gateway'))

@@ -1,31 +1,20 @@
 /** `arctic status --at`: the incidents of a past time, from the problems that the hosts recorded. */
 import type { Static } from 'typebox';
-import { collect, type Outline } from '../../projections/verdict/collect.ts';
+import { collect } from '../../projections/verdict/collect.ts';
 import { storyOf } from '../../projections/verdict/merge.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
-import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
 import type { HubReplies } from '../members/hubs.ts';
 import type { Reply } from '../members/members.ts';
 import { ONE_HOST, pastSource } from '../members/past.ts';
-import { type Problems, problemsIn, rosterOver, withIncidents } from '../members/problems.ts';
+import { type Problems, problemsIn, withIncidents } from '../members/problems.ts';
 import { checkPositions, readWholeMoment } from '../parse/moment.ts';
 import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
-
-/** An agent before 1.10 has no outline of the past. */
-async function olderOutline(client: Client, own: Problems, since = own.since ?? own.at): Promise<Outline> {
-  const { peer_id, peers } = await client.get('/v1/cluster/status');
-  return {
-    ...{ peer_id, since, until: own.at, roster: await rosterOver(client, { since, until: own.at }) },
-    is_limited: peers.some(({ is_local, role }) => is_local && role === 'limited'),
-    ...{ foci: [], changes: [], has_older_changes: false },
-  };
-}
 
 /** A day, minute or second is meant whole. */
 export async function statusAt(
@@ -48,7 +37,6 @@ export async function statusAt(
   const problemsOf = new Map<string, Problems>();
   const source = pastSource(client, {
     scope: all ? 'all' : isPosition(at) ? 'host' : undefined,
-    outline: (query) => olderOutline(client, own, query.since === since ? undefined : query.since),
     // The story needs the same records as `history`, because only those join with the copy of a former member.
     async record(host, usual, range, id) {
       if (replies) return isPosition(at) ? problemsIn(client, host, range.since, at) : usual();

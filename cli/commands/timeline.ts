@@ -10,9 +10,8 @@ import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { requireSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
-import { Failure, Refusal, usageFailure } from '../failure.ts';
+import { Failure, usageFailure } from '../failure.ts';
 import { pastSource } from '../members/past.ts';
 import { printable } from '../output/terminal.ts';
 import { findOn, type Range, readName } from '../parse/filters.ts';
@@ -70,12 +69,7 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
   const actor = await readName(context, input, 'actor', findOn(client));
   const query = { ...range, limit, service, site, network, actor };
   const collected =
-    actor === undefined
-      ? await collect(pastSource(client), query)
-      : await collectChanges(client, query).catch(async (error: unknown) => {
-          if (error instanceof Refusal && error.status === 400) await requireSites(client, 'timelineActors');
-          throw error;
-        });
+    actor === undefined ? await collect(pastSource(client), query) : await collectChanges(client, query);
   const answer = timelineOf(collected, limit);
 
   function describe(): string {

@@ -32,7 +32,7 @@ type Side = ItemOf<Traffic['services']>;
 interface Interval {
   readonly before: Traffic;
   readonly after: Traffic;
-  /** Spread over the interval. An agent before 1.7 gives none. */
+  /** Spread over the interval. */
   readonly looks: readonly ClientsNow[];
 }
 
@@ -75,7 +75,7 @@ function meanRates({ service_id, side }: Side, looks: readonly ClientsNow[]) {
   return side === 'entry' ? { inward: up, outward: down } : { inward: down, outward: up };
 }
 
-/** The busiest first. Without `looks` the rates come from the counters, which hold only TCP. */
+/** The busiest first. */
 function compare({ before, after, looks }: Interval): readonly Busy[] {
   const seconds = Math.max(0.001, (Date.parse(show(after, 'at')) - Date.parse(show(before, 'at'))) / 1_000);
   const key = (row: Side): string => `${show(row, 'service_id')} ${show(row, 'side')}`;
@@ -85,9 +85,7 @@ function compare({ before, after, looks }: Interval): readonly Busy[] {
       const old = known.get(key(row));
       return {
         row,
-        inward: (grown(row, old, 'bytes_in') * 8) / seconds,
-        outward: (grown(row, old, 'bytes_out') * 8) / seconds,
-        ...(looks.length > 0 && meanRates(row, looks)),
+        ...meanRates(row, looks),
         opens: grown(row, old, 'connections') / seconds,
         openMs: recentOpenMs(row, old),
       };
@@ -140,11 +138,7 @@ async function watchInterval(client: Client, before: Traffic, seconds: number): 
   const looks: ClientsNow[] = [];
   for (let step = 0; step < steps; step += 1) {
     await sleep((seconds * 1_000) / steps);
-    const { status, body } = await client.call('GET', '/v1/traffic/clients', {
-      query: { limit: 1 },
-      accept: [404],
-    });
-    if (status !== 404) looks.push(body);
+    looks.push(await client.get('/v1/traffic/clients', { query: { limit: 1 } }));
   }
   return { before, after: await client.get('/v1/traffic'), looks };
 }
@@ -164,11 +158,7 @@ async function present(
 ): Promise<void> {
   const { after } = interval;
   const busy = compare(interval).filter(({ row }) => only === undefined || row.service_id === only);
-  const all_protocols = interval.looks.length > 0;
-  const notes = [
-    ...(all_protocols ? [] : ['this agent is older than 1.7, so its rates count only TCP.']),
-    ...clientNotes(users),
-  ].map((text) => printable(`Note: ${text}`));
+  const notes = clientNotes(users).map((text) => printable(`Note: ${text}`));
   const answer: Immutable<Static<typeof TrafficByClient>> = {
     ...after,
     services: busy.map(({ row, inward, outward, opens, openMs }) => ({
@@ -178,7 +168,7 @@ async function present(
       connections_per_second: opens,
       open_ms: openMs,
     })),
-    all_protocols,
+    all_protocols: true,
     ...users,
   };
   await output.either(answer, () => {

@@ -8,7 +8,6 @@ import { peerId, peerNames, serviceId } from '../client/resolve.ts';
 import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import { measured } from '../members/measured.ts';
 import { askMembers, membersAmong, noteSilent, type Reply } from '../members/members.ts';
 import { bySite, withAll } from '../members/site-usage.ts';
 import { printable } from '../output/terminal.ts';
@@ -66,8 +65,7 @@ export const usage: Run = async (context, input) => {
   };
   const [first, ...others] = peer === undefined ? [] : await peersNamed(peer, client, list, isForPeople);
   async function ask(host: Client): Promise<HostUsage['answer']> {
-    const askFor = (id: string | undefined) =>
-      measured(host.get('/v1/usage', { query: { ...query, peer: id } }));
+    const askFor = (id: string | undefined) => host.get('/v1/usage', { query: { ...query, peer: id } });
     const answer = withAll([await askFor(first), ...(await Promise.all(others.map(askFor)))]);
     return by === 'site' ? bySite(answer, list?.sites ?? [], limit ?? DEFAULT_ROWS) : answer;
   }

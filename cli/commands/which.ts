@@ -1,5 +1,4 @@
 import { throughHubs } from '../../projections/verdict/hubs.ts';
-import { verdictIn } from '../../projections/verdict/older.ts';
 import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
@@ -18,7 +17,6 @@ import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { checkPositions, momentLabel, readWholeMoment } from '../parse/moment.ts';
 import { decisionLines } from '../text/access-lines.ts';
-import { noteUndated } from '../text/late-note.ts';
 import { verdictLine } from '../text/service-status.ts';
 import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
 
@@ -53,21 +51,20 @@ function describe(
   const condition = from === null ? '' : `if its packets reach ${host}, `;
   const fallback =
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
-  const stopped = at === null && verdict?.cause !== 'no_route' ? verdict?.text : undefined;
-  const isDenied = verdict?.cause === 'no_route' && verdict.traffic === 'refused';
+  const stopped = at === null && verdict.cause !== 'no_route' ? verdict.text : undefined;
+  const isDenied = verdict.cause === 'no_route' && verdict.traffic === 'refused';
   const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
-      : `${condition}${verdictLine(throughHubs(withoutLocal(verdictIn(service, true, host)), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
-  // An agent before 1.8 sends no verdict, and one before 1.6 no `period`.
-  const text = verdict?.text ?? (period ? lapseText(period) : 'carried and encrypted');
+      : `${condition}${verdictLine(throughHubs(withoutLocal(service.verdict), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+  const { text } = verdict;
   const passed = hubs.past.transits.map(
     ({ hub, onward_service }) => `, through the hub ${hub} (service ${onward_service})`,
   );
   const then = period
     ? `${text}; from ${periodSpan(period, time)}`
-    : verdict?.cause
+    : verdict.cause
       ? text
       : `${condition}${text}${passed.join('')}`;
   return [
@@ -79,7 +76,7 @@ function describe(
     ...decisionLines(access, columns),
     ...((past?.route && period !== undefined) ||
     period ||
-    ((isDenied || verdict?.cause === 'local_network') && at !== null)
+    ((isDenied || verdict.cause === 'local_network') && at !== null)
       ? [heading(`Then: ${then}`)]
       : []),
     ...lateSection(
@@ -130,7 +127,7 @@ function describeSites(
   const cidr = now.route?.dest_cidr ?? '';
   const far = sites.find(({ networks }) => networks.includes(cidr));
   if (far === undefined) return undefined;
-  const verdict = throughHubs(withoutLocal(verdictIn(service, true, host)), service.id, hubs);
+  const verdict = throughHubs(withoutLocal(service.verdict), service.id, hubs);
   const exit = siteOf(verdict.exits?.tcp);
   const path = exit === undefined ? '' : exit === far ? ', direct' : `, through ${exit.name}`;
   const isDown = verdict.faults.some(
@@ -179,10 +176,10 @@ export const which: Run = async (context, input) => {
   const hubsIn = (range: { since: string; until: string }, service_id: string | undefined) =>
     service_id === undefined ? NO_HUBS : askHubs(client, client, { ...traffic, ...range, service_id });
   const [past, now] = await Promise.all([
-    own.at !== null && own.verdict?.exits
+    own.at !== null && own.verdict.exits
       ? hubsIn({ since: own.at, until: own.at }, own.past?.route?.service_id)
       : NO_HUBS,
-    own.service?.verdict?.exits && !own.now.access?.denied ? hubsIn(NOW, own.service.id) : NO_HUBS,
+    own.service?.verdict.exits && !own.now.access?.denied ? hubsIn(NOW, own.service.id) : NO_HUBS,
   ]);
   const counted = far?.periods ?? [];
   const period =
@@ -224,9 +221,8 @@ export const which: Run = async (context, input) => {
   for (const name of far?.unknown ?? [])
     context.terminal.note(
       printable(
-        `Note: this result has no information from the exit ${name}. Either this host cannot query the exit, or the exit's agent is older than 1.7.`,
+        `Note: this result has no information from the exit ${name}, because this host cannot query it.`,
       ),
     );
-  noteUndated(context, answer, query.at);
   return EXIT.success;
 };

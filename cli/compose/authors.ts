@@ -178,16 +178,15 @@ function summarise(
   const events = [...new Set(found)].filter((event) => event !== undefined).filter(isMade);
   const runs = new Map<string, Undone>();
   for (const event of events.sort((a, b) => (stampOf(a) < stampOf(b) ? -1 : 1))) {
-    const { correlation_id, actor, actor_name, time, position } = event;
+    const { correlation_id, actor_name, time, position } = event;
     const text = [
       event.text,
       ...(losers.get(event.id) ?? []).map(
         (one) => `a concurrent change by ${one.actor_name} on ${one.origin_name} was overridden: ${one.text}`,
       ),
     ].join('; ');
-    // An agent before 1.5.0 knows no names.
     const first = runs.get(correlation_id) ?? {
-      actor: actor_name ?? actor.id ?? actor.kind,
+      actor: actor_name,
       time,
       position,
       text,

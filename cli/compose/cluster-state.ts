@@ -1,6 +1,5 @@
 import type { BlockedNetwork, SiteLayout } from '../../projections/views.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../src/vocabulary/service-settings.ts';
 import { changedIn } from '../../src/vocabulary/setting.ts';
@@ -19,7 +18,7 @@ export interface ClusterState {
   readonly sites?: readonly SiteState[];
   /** Absent if there are none. */
   readonly access?: readonly RuleState[];
-  /** Absent without sites, and for an agent before 1.11. */
+  /** Absent without sites. */
   readonly blocked?: readonly BlockedNetwork[];
   readonly services: readonly ServiceState[];
 }
@@ -42,8 +41,6 @@ export interface MemberState extends Omit<PeerSpec, 'shared_address'> {
   readonly mayBeAlive?: boolean;
   /** It answers, but not at its address, which another host may have. */
   readonly isHidden?: true;
-  /** Its agent is too old to see routes that name sites. */
-  readonly lacksSites?: true;
 }
 
 /**
@@ -91,16 +88,12 @@ const PRESENT = new Set(['active', 'pending', 'unreachable']);
 const cidrOf = <R extends object>(row: R, field: keyof R): Cidr | null =>
   (textOf(row, field) ?? null) as Cidr | null;
 
-/** An older agent lacks these. */
+/** A past state lacks these. */
 type Later =
-  | 'agent_version'
-  | 'heard_by'
-  | 'reached_by'
-  | 'inside_address'
-  | Exclude<PeerField, 'name' | 'address' | 'api_access'>;
+  'heard_by' | 'reached_by' | 'inside_address' | Exclude<PeerField, 'name' | 'address' | 'api_access'>;
 export type PeerRow = Pick<
   Peer,
-  Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | 'lacksSites' | Later> | 'state'
+  Exclude<keyof MemberState, 'unreachable' | 'mayBeAlive' | 'isHidden' | Later> | 'state'
 > &
   Partial<Pick<Peer, Later>>;
 
@@ -117,7 +110,6 @@ export function readState(
       (row): MemberState => ({
         id: show(row, 'id'),
         ...changedIn(PEER_SETTINGS, gateways.has(row.id) ? { ...row, client_networks: [] } : row),
-        ...(row.agent_version && !supports(row.agent_version, 'sites') && { lacksSites: true }),
         name: show(row, 'name'),
         address: show(row, 'address'),
         ...(row.inside_address && { inside_address: row.inside_address }),
@@ -148,7 +140,7 @@ export function readState(
     members,
     ...(sites?.length && { sites }),
     ...(sites?.length &&
-      listed?.blocked_networks && {
+      listed && {
         blocked: listed.blocked_networks as readonly object[] as BlockedNetwork[],
       }),
     services: services

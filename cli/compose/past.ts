@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { FEATURES, supports } from '../../src/vocabulary/features.ts';
 import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
 import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
@@ -9,7 +8,7 @@ import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import { namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
-import { Failure, Refusal } from '../failure.ts';
+import { Failure } from '../failure.ts';
 import { isRow, show } from '../fields.ts';
 import { ruleSpecOf, sitesFor } from './access/spec.ts';
 import { type ClusterState, type MemberState, readService, type ServiceRow } from './cluster-state.ts';
@@ -18,45 +17,29 @@ import { type PastSites, wantedSites } from './sites/past.ts';
 import { sitesNamedBy, withNarrowing, withSitesRenamed } from './sites/spec.ts';
 import { SERVICE_FIELDS, withPeersRenamed } from './spec.ts';
 
-/** Events that a rollback undoes and that every agent knows. */
-const RELEASED_TYPES = [
-  'service.created',
-  'service.updated',
-  'service.deleted',
-  'route.added',
-  'route.updated',
-  'route.deleted',
-  'peer.updated',
-] as const;
-const ADDED_TYPES = [
-  ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS, ...ADDED_SITE_SETTINGS].flatMap(
-    ({ added }) => added ?? [],
-  ),
-  ...['route.narrow_added', 'route.choice_set'].map((event) => ({
-    event,
-    feature: 'narrowedRoutes' as const,
-  })),
+/** The events that a rollback undoes. */
+const UNDONE_TYPES = new Set([
+  ...['service.created', 'service.updated', 'service.deleted', 'peer.updated', 'peer.site_set'],
+  ...[
+    'route.added',
+    'route.narrow_added',
+    'route.site_added',
+    'route.updated',
+    'route.choice_set',
+    'route.deleted',
+  ],
   ...[
     'site.created',
     'site.updated',
     'site.deleted',
     'site.layout_set',
-    'peer.site_set',
-    'route.site_added',
-  ].map((event) => ({ event, feature: 'sites' as const })),
-  ...['site.standby_hub_set', 'site.link_set'].map((event) => ({ event, feature: 'siteLinks' as const })),
-  ...['access.rule_added', 'access.rule_deleted'].map((event) => ({
-    event,
-    feature: 'accessRules' as const,
-  })),
-];
-const VERSIONS = [...new Set(Object.values(FEATURES).map(({ since }) => since))].reverse();
-/** The events that a rollback undoes and that each version knows, newest first. */
-const [UNDONE_TYPES = [], ...OLDER_TYPES] = VERSIONS.map((version) => [
-  ...new Set([
-    ...RELEASED_TYPES,
-    ...ADDED_TYPES.filter(({ feature }) => supports(version, feature)).map(({ event }) => event),
-  ]),
+    'site.standby_hub_set',
+    'site.link_set',
+  ],
+  ...['access.rule_added', 'access.rule_deleted'],
+  ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS, ...ADDED_SITE_SETTINGS].flatMap(
+    ({ added }) => added?.event ?? [],
+  ),
 ]);
 
 /** Who is a member is agreed between agents, so these stay; yet one of them may be the last change. */
@@ -94,19 +77,9 @@ export const isMade = ({ actor, type }: Change): boolean =>
 const PAGE = 1_000;
 
 export async function* changesNewestFirst(client: Client, range: Query = {}): AsyncGenerator<ListedEvent> {
-  async function* read(types: readonly string[]): AsyncGenerator<ListedEvent> {
-    const query = { type: [...types, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
-    for await (const event of client.pages('/v1/events', 'events', query))
-      if (!event.evidence && !event.lost?.some(isVoid)) yield event;
-  }
-  for (const types of [UNDONE_TYPES, ...OLDER_TYPES])
-    try {
-      return yield* read(types);
-    } catch (error) {
-      // An older agent refuses the first page, because it does not know a type.
-      if (!(error instanceof Refusal) || error.status !== 400) throw error;
-    }
-  yield* read(RELEASED_TYPES);
+  const query = { type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
+  for await (const event of client.pages('/v1/events', 'events', query))
+    if (!event.evidence && !event.lost?.some(isVoid)) yield event;
 }
 
 /** Every event of the newest command or run, newest first. */
@@ -145,7 +118,7 @@ export function newestGroup(rows: readonly Change[]): Group | undefined {
     before: (group.at(-1) ?? newest).position - 1,
     touched: new Set(group.map(subjectOf)),
     count: group.length,
-    kept: group.some((row) => UNDONE_TYPES.some((type) => type === row.type)) ? undefined : newest,
+    kept: group.some((row) => UNDONE_TYPES.has(row.type)) ? undefined : newest,
   };
 }
 

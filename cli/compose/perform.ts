@@ -2,10 +2,9 @@ import type { Clock } from '../../src/vocabulary/clock.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
 import { mapPeers } from '../../src/vocabulary/service-settings.ts';
-import { changedIn, isDefault, settingsIn } from '../../src/vocabulary/setting.ts';
+import { changedIn, settingsIn } from '../../src/vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import type { Client } from '../client/client.ts';
-import { knowsSites } from '../client/site-support.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
 import type { ClusterState } from './cluster-state.ts';
@@ -73,10 +72,6 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     });
   };
 
-  /** An agent before 1.10 refuses these fields, and needs none of them. */
-  const ifKnown = async (fields: Row): Promise<Row> =>
-    (await patiently(clock, () => knowsSites(client))) ? fields : {};
-
   const peerId = (name: string): string => {
     const id = peerIds.get(name);
     if (id === undefined) throw new Failure(EXIT.general, `peer '${name}' is not in the cluster.`);
@@ -89,13 +84,11 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   };
 
   /** Settings as the API names them; peers by id. */
-  const serviceBody = (settings: Partial<ServiceSettings>, isNew = false): Row =>
+  const serviceBody = (settings: Partial<ServiceSettings>): Row =>
     Object.fromEntries(
       SERVICE_FIELDS.flatMap(({ field, setting }) => {
         const value = settings[field];
-        // An older agent refuses a setting that it does not know, even at its default.
-        if (value === undefined || (isNew && setting.added && isDefault(setting, value))) return [];
-        return [[setting.field, mapPeers(setting, value, peerId)] as const];
+        return value === undefined ? [] : [[setting.field, mapPeers(setting, value, peerId)] as const];
       }),
     );
 
@@ -133,7 +126,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       ...(peer.forward_rules && { forward_rules: peer.forward_rules }),
       // Another run may have admitted a full member.
       ...(isLimited ? {} : limit),
-      ...(peer.client_networks?.length && (await ifKnown({ covers }))),
+      ...(peer.client_networks?.length && { covers }),
     };
     if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }
@@ -169,7 +162,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       case 'create service':
         return {
           kind: 'create_service',
-          ...serviceBody(step.service, true),
+          ...serviceBody(step.service),
           ...(step.service.narrowed && { connects_sites: true }),
           ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeSpecOf) }),
         };
@@ -208,7 +201,8 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       for (const step of steps) if (step.kind === 'update peer') peerIds.set(step.peer, step.id);
       const answer = await send('POST', '/v1/changes', {
         changes: steps.map(changeOf),
-        ...(await ifKnown({ covers, keep_services: true })),
+        covers,
+        keep_services: true,
       });
       const made = answer['services'];
       for (const row of made) serviceIds.set(show(row, 'name'), show(row, 'id'));

@@ -1,4 +1,4 @@
-/** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join, and older agents. */
+/** The effect of a plan on traffic. The command line works it out, so it covers peers that have yet to join. */
 
 import { stillProtected, withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';

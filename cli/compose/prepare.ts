@@ -1,10 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { FEATURES } from '../../src/vocabulary/features.ts';
 import type { License } from '../answers.ts';
-import { requireAccessRules } from '../client/access-support.ts';
 import { createExchange } from '../client/exchange.ts';
-import { requireSites } from '../client/site-support.ts';
 import { readLicenseFile } from '../commands/bootstrap.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, connectionFailure, Failure } from '../failure.ts';
@@ -87,18 +84,14 @@ export async function prepare(
       context.url === undefined ? undefined : contacts.askUrl(context.url),
     ]);
     context.terminal.status('');
-    // A gateway is asked first, because another member may be too old to know sites.
-    const gateways = new Set(spec.sites?.flatMap((site) => site.gateways));
     const coordinator = await findCoordinator(context, {
-      peers: spec.peers.toSorted((a, b) => Number(gateways.has(b.name)) - Number(gateways.has(a.name))),
+      peers: spec.peers,
       asked,
       given,
       credentials,
       explicitAuthority: hasAuthority(context, input),
     });
     const state = coordinator.kind === 'member' ? await readCluster(coordinator.client) : EMPTY_STATE;
-    if (coordinator.kind === 'member' && spec.sites?.length) await requireSites(coordinator.client);
-    if (coordinator.kind === 'member' && spec.access?.length) await requireAccessRules(coordinator.client);
     const ignore = input.flag('ignore-unreachable');
     const known = new Map<string, Contact>([...asked].map(([name, { contact }]) => [name, contact]));
     if (coordinator.kind === 'bare') known.set(coordinator.peer.name, { kind: 'bare' });
@@ -263,20 +256,6 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
     throw connectionFailure(
       `nothing was changed, because not every peer can be reached: ${unreachable.join('; ')}. ` +
         'To continue without those peers, add --ignore-unreachable.',
-    );
-  const gateways = plan.changes.flatMap(
-    (change) =>
-      (change.kind === 'site' &&
-        change.after?.gateways.filter((one) => !change.before?.gateways.includes(one))) ||
-      [],
-  );
-  const old = state.members.find(
-    ({ name, lacksSites, is_local }) => lacksSites && !is_local && gateways.includes(name),
-  );
-  if (old !== undefined)
-    throw new Failure(
-      EXIT.general,
-      `nothing was changed: '${old.name}' cannot be a gateway, because its agent does not support sites. Upgrade it to v${FEATURES.sites.since} or later.`,
     );
   const added = plan.changes.filter(({ kind, action }) => kind === 'peer' && action === 'add').length;
   const more = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'add').length;

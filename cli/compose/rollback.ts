@@ -1,10 +1,8 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Replayed } from '../answers.ts';
-import { knowsAccessRules, requireAccessRules } from '../client/access-support.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
@@ -14,8 +12,7 @@ import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
-import { explainOlderAgent, noteLate, readEffective } from '../text/late-note.ts';
-import { knowsLocalNetworks } from '../text/local-networks.ts';
+import { noteLate, readEffective } from '../text/late-note.ts';
 import { clusterIdOf, newRunId } from './apply.ts';
 import { withAuthors } from './authors.ts';
 import type { ClusterState } from './cluster-state.ts';
@@ -28,8 +25,6 @@ import { type Plan, planChanges } from './plan.ts';
 import { withEffect } from './plan-effect.ts';
 import { credentialsOf, openContacts } from './prepare.ts';
 import { readCluster, readOutline } from './run.ts';
-import type { PastSites } from './sites/past.ts';
-import { listSites, sitesUnseen } from './sites/read.ts';
 import { showWarnings } from './warnings.ts';
 
 /** One agent and no other: positions are those of its log. */
@@ -86,29 +81,17 @@ async function stateAt(
   effective: true | undefined,
 ): Promise<PastState & Pick<Replayed, 'position'>> {
   const parts = await Promise.all(
-    ['peers', 'services', 'routes'].map(
+    ['peers', 'services', 'routes', 'cluster'].map(
       async (projection) =>
-        (await client
-          .get('/v1/replay', { query: { until, projection, effective } })
-          .catch(explainOlderAgent)) as Replayed,
+        (await client.get('/v1/replay', { query: { until, projection, effective } })) as Replayed,
     ),
   );
   notePastEnd(context, until, parts[0]);
-  noteLate(context, joinLate(parts.flatMap(({ late }) => late ?? [])), effective);
+  noteLate(context, joinLate(parts.slice(0, -1).flatMap(({ late }) => late ?? [])), effective);
   const state: PastState = Object.assign({}, ...parts.map((part) => part.state));
-  // Only a past with a gateway has sites, and only a newer agent has access rules.
-  const cluster =
-    (state as PastSites).peers.some(({ site_id }) => site_id) || (await knowsAccessRules(client))
-      ? ((
-          (await client.get('/v1/replay', { query: { until, projection: 'cluster', effective } })) as Replayed
-        ).state as Pick<PastSites, 'cluster'>)
-      : {};
-  const past = { ...state, ...cluster, position: parts[0]?.position ?? 0 };
-  if (!(await knowsLocalNetworks(client))) return past;
-  // A route of an older release comes back as such, not with the defaults of a new route.
-  const { version } = await client.get('/v1/cluster/identity');
-  const unset = { include_local: null, ...(supports(version, 'localSites') && { include_site: null }) };
-  return { ...past, routes: past.routes.map((route) => ({ ...unset, ...route })) };
+  // A route without these settings comes back as such, not with the defaults of a new route.
+  const routes = state.routes.map((route) => ({ include_local: null, include_site: null, ...route }));
+  return { ...state, routes, position: parts[0]?.position ?? 0 };
 }
 
 /** Services and routes both name the creation and deletion of a service. */
@@ -149,10 +132,6 @@ export const rollback: Run = async (context, input) => {
     readCluster(client),
     stateAt(context, log, moment.until, effective),
   ]);
-  if (peer !== undefined && state.sites && (await listSites(log)) === undefined)
-    throw sitesUnseen(printable(peer), 'Name a newer member with --peer.');
-  // The past of an older member has no rules, so all would be deleted.
-  if (peer !== undefined && state.access) await requireAccessRules(log);
   const planFor = (now: ClusterState): Plan => {
     const wanted = wantedPast(past, now, moment.group?.touched);
     // The overlaps of a past state were accepted then.

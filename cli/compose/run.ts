@@ -13,7 +13,6 @@ import { patiently } from './patience.ts';
 import { createPerformer, type Performer, stepAtFault } from './perform.ts';
 import type { Plan } from './plan.ts';
 import { isSamePlan } from './plan-text.ts';
-import { listSites, refuseUnseenSites } from './sites/read.ts';
 import { peersOf, type ServiceSettings } from './spec.ts';
 import { type ChangeStep, describeStep, type Step, stepsOf, transactionsOf } from './steps.ts';
 
@@ -63,12 +62,9 @@ export const MOST_LISTED = 100;
 export async function readCluster(client: Client): Promise<ClusterState> {
   const peers = await client.list('/v1/peers', 'peers');
   const services = await client.list('/v1/services', 'services');
-  const sites = await listSites(client);
-  if (sites === undefined) await refuseUnseenSites(client, peers, services);
-  const { status, body } = await client.call('GET', '/v1/access-rules', { accept: [404] });
-  const access = (status === 404 ? [] : body.rules).filter(
-    ({ id }) => id !== null,
-  ) as readonly object[] as RuleState[];
+  const sites = await client.get('/v1/sites');
+  const { rules } = await client.get('/v1/access-rules');
+  const access = rules.filter(({ id }) => id !== null) as readonly object[] as RuleState[];
   return { ...readState(peers, services, sites), ...(access.length > 0 && { access }) };
 }
 

@@ -1,7 +1,6 @@
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
-import { verdictIn } from '../../projections/verdict/older.ts';
 import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
 import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
 import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
@@ -11,8 +10,7 @@ import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import { gatewayFacts } from '../../src/health/gateways.ts';
 import { splitAddress } from '../../src/vocabulary/net/address.ts';
 import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
-import { readPeerReason } from '../../src/vocabulary/reasons/older.ts';
-import { stepsOf } from '../../src/vocabulary/remedy.ts';
+import { isPeerReasonCode } from '../../src/vocabulary/reasons/peer.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
@@ -90,7 +88,7 @@ export async function askAgent(
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
   ]);
-  const hubs = services?.some(({ verdict }) => verdict?.exits)
+  const hubs = services?.some(({ verdict }) => verdict.exits)
     ? await askHubsNow(client, client, services, undefined, throughHubsOf(list, true)).catch(gap('hubs'))
     : undefined;
   const toSites = new Set(list?.sites.flatMap((site) => site.services.map(({ name }) => name)));
@@ -142,7 +140,7 @@ export async function askAgent(
   const cutOff = new Set(
     (services ?? []).flatMap((row) =>
       row.source_peer_id === self &&
-      row.verdict?.faults.some(
+      row.verdict.faults.some(
         ({ cause, protocols, hub }) => cause === 'exit_down' && protocols !== 'non_tcp' && !hub,
       )
         ? namedExits(row)
@@ -159,10 +157,9 @@ export async function askAgent(
       isBehindNat: isBehindNat(row),
       state: show(row, 'state'),
       reason: textOf(row, 'reason') ?? null,
-      reasonCode: typeof row.reason === 'string' ? readPeerReason(row.reason, row.reason_code).code : null,
+      reasonCode: isPeerReasonCode(row.reason_code) ? row.reason_code : null,
       ...(typeof row.forked_at === 'number' ? { forkedAt: row.forked_at } : {}),
-      isUnrelated: row.unrelated === true,
-      version: row.agent_version,
+      isUnrelated: row.unrelated,
       isMissed: exits.has(row.id) && row.calls_back !== true,
       isCutOff: cutOff.has(row.id),
       closedPorts: row.closed_ports ?? [],
@@ -171,7 +168,6 @@ export async function askAgent(
       heardBy: row.heard_by ?? null,
       reachedBy: row.reached_by ?? null,
       reachedThrough: row.reached_through ?? [],
-      keyExchange: row.key_exchange,
       clockSkewMs:
         tried[at]?.clockSkewMs ?? (typeof row.clock_skew_ms === 'number' ? row.clock_skew_ms : null),
       ...(typeof row.changes_held_until === 'string' ? { changesHeldUntil: row.changes_held_until } : {}),
@@ -232,7 +228,7 @@ export async function askAgent(
             failed: readStatus(row.status)
               .filter(({ state }) => state === 'failed')
               .map(({ reconciler, reason }) => ({ reconciler, reason: reason || 'no reason given' })),
-            verdict: verdictIn(row, row.source_peer_id === self, own?.name),
+            verdict: row.verdict,
           })),
         }),
     ...(reconcilers === undefined
@@ -266,9 +262,7 @@ export async function askAgent(
         services: (services ?? []).map((row) => ({
           ...row,
           verdict:
-            row.source_peer_id === self
-              ? throughHubs(verdictIn(row, true), row.id, hubs ?? NO_HUBS)
-              : undefined,
+            row.source_peer_id === self ? throughHubs(row.verdict, row.id, hubs ?? NO_HUBS) : undefined,
         })),
       }),
   };
@@ -286,6 +280,6 @@ const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   about: row.about,
   text: show(row, 'text'),
   remedy: show(row, 'remedy'),
-  steps: stepsOf(row),
+  steps: row.steps,
   ...(textOf(row, 'subject') === undefined ? {} : { subject: show(row, 'subject') }),
 });

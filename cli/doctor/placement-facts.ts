@@ -63,7 +63,6 @@ export async function placementFacts(
         device: kernel.parentInterface,
         peers: silent.flatMap(({ name, address }) => waysTo([address]).map((way) => ({ name, way }))),
         services: routed.map(({ service: { id, name, fromHere }, networks }) => {
-          // An agent before 1.6 does not tell.
           const client = traffic.find((one) => one.service_id === id && one.side === 'entry')?.first_client;
           return {
             id,

@@ -2,13 +2,11 @@
 
 import type { Networks } from '../../projections/effect/effect.ts';
 import { dryRunPath, MAX_NETWORKS_LENGTH, networksText } from '../../src/vocabulary/dry-run.ts';
-import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { DryRun } from '../answers.ts';
 import type { CallOptions, Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Failure, Refusal } from '../failure.ts';
-import { isRow } from '../fields.ts';
+import { Failure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
 import { type Entries, entriesOf } from './entries.ts';
 import { effectText, exposureNote, exposureText, protectionNote } from './text.ts';
@@ -34,26 +32,12 @@ const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOpti
   entries.withNetworks(async (networks) => {
     const query = { ...change.query, networks: parameterOf(networks) };
     const { body } = await client.call(change.method, dryRunPath(change.path), { ...change, query });
-    if (isRow(body) && isRow(body['effect'])) return body as DryRun;
-    throw connectionFailure(
-      "the agent did not report the effect on traffic, possibly because it is older than this CLI. Run 'arctic version' here and on the agent's host.",
-    );
+    return body as DryRun;
   });
-
-const lacksDryRuns = (error: unknown): boolean =>
-  error instanceof Refusal && error.status === 404 && error.details.length === 0;
-
-const tooOld = (): Failure =>
-  new Failure(
-    EXIT.general,
-    "--dry-run needs v1.8.0 or later, and this agent is older. Nothing was changed. Select a newer member with --peer, or preview the change with 'arctic compose diff'.",
-  );
 
 async function show(context: Context, client: Client, change: Change): Promise<void> {
   const entries = entriesOf(client);
-  const answer = await dryRun(client, entries, change).catch((error: unknown) => {
-    throw lacksDryRuns(error) ? tooOld() : error;
-  });
+  const answer = await dryRun(client, entries, change);
   const effect = await entries.withUsage(answer.effect);
   const outcome = answer.count === 0 ? 'the command would change nothing' : 'nothing was changed';
   await context.output.either(

@@ -6,7 +6,7 @@ import type { Answer, BriefService, Immutable } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { Refusal } from '../failure.ts';
-import { measured, WITHOUT_CLIENTS } from './measured.ts';
+import { WITHOUT_CLIENTS } from './measured.ts';
 import { askMembers, type Member, type Reply } from './members.ts';
 
 export type EntryClients = Immutable<Pick<Static<typeof TrafficByClient>, 'clients' | 'entries'>>;
@@ -60,7 +60,7 @@ export function watchClients(
         if (!(error instanceof Refusal)) throw error;
       });
     const fresh = await askMembers(client, answering, (far) =>
-      measured(far.get('/v1/traffic/clients', { query: { limit: MOST_CLIENTS } })),
+      far.get('/v1/traffic/clients', { query: { limit: MOST_CLIENTS } }),
     );
     const replies = [...fresh, ...silent];
     answering = replies.filter(({ error }) => error === null);

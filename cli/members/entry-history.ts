@@ -26,8 +26,6 @@ type Query = Range & { readonly of: string; readonly limit: number | undefined }
 
 /** The agent's default. */
 const LIMIT = 200;
-const TOO_OLD = 'its agent is older than 1.6 and does not report incidents';
-const COUNTS_NOTHING = 'its agent is older than 1.7 and does not count traffic';
 
 const newest = <T>(all: readonly T[], timeOf: (one: T) => string, limit = LIMIT): readonly T[] =>
   all.toSorted((a, b) => timeOf(a).localeCompare(timeOf(b))).slice(-limit);
@@ -51,25 +49,13 @@ export async function withEntries(
   query: Query,
   own: History,
 ): Promise<JoinedHistory> {
-  if (own.entries === undefined) {
-    if (own.network !== null || own.matches.some(({ kind }) => kind === 'service'))
-      context.terminal.note(
-        "Note: this agent is older than 1.6 and does not report incidents. Query the service's entry with --peer.",
-      );
-    return { ...own, periods: [], period_count: 0, entries: [], exits: [], incidents: [] };
-  }
   const hasPosition = [query.since, query.until].some((bound) => bound !== undefined && isPosition(bound));
-  // An agent before 1.7 names no exits.
-  const pureExits = (own.exits ?? []).filter(
-    ({ peer_id }) => !own.entries.some((one) => one.peer_id === peer_id),
-  );
+  const pureExits = own.exits.filter(({ peer_id }) => !own.entries.some((one) => one.peer_id === peer_id));
   const all = await askMembers(client, [...own.entries, ...pureExits], async (far, { is_local }) => {
     if (is_local) return own;
     if (hasPosition)
       throw new Failure(EXIT.usage, 'a log position is specific to one host; give a time instead');
-    const { status, body } = await far.call('GET', '/v1/history', { query: { ...query }, accept: [404] });
-    if (status === 404) throw new Failure(EXIT.general, TOO_OLD);
-    return body;
+    return far.get('/v1/history', { query: { ...query } });
   });
   const [replies, exitReplies] = [all.slice(0, own.entries.length), all.slice(own.entries.length)];
   const known = new Set(own.events.map(({ id }) => id));
@@ -79,17 +65,15 @@ export async function withEntries(
       ({ id, origin_name }) => !known.has(id) && origin_name === name,
     );
   const far = replies.flatMap(({ is_local, name, answer }) =>
-    is_local || answer?.periods === undefined ? [] : { name, answer },
+    is_local || answer === null ? [] : { name, answer },
   );
-  const entries = replies.map(({ answer, error, ...member }) => ({
+  const entries = replies.map(({ answer, ...member }) => ({
     ...member,
-    error: answer !== null && answer.periods === undefined ? TOO_OLD : error,
     late: answer?.late ?? null,
     events: news(answer, member.name),
   }));
-  const exits = exitReplies.map(({ answer, error, ...member }) => ({
+  const exits = exitReplies.map(({ answer, ...member }) => ({
     ...member,
-    error: error === TOO_OLD || (answer !== null && answer.exits === undefined) ? COUNTS_NOTHING : error,
     events: news(answer, member.name).filter(
       ({ id }) => !entries.some(({ events }) => events.some((one) => one.id === id)),
     ),
@@ -112,14 +96,14 @@ export async function withEntries(
     [...new Map(hubs.unknown.map(({ entry: name, detail }) => [name, { name, error: detail }])).values()],
     'the state of the traffic at the hub',
   );
-  const hasPeriods = hubs.periods.length > 0 || sides.some((one) => one.periods?.length);
+  const hasPeriods = hubs.periods.length > 0 || sides.some((one) => one.periods.length);
   const roster = hasPeriods ? await rosterOver(client, query) : undefined;
   const leftAt = (side: History) => {
     const member = all.find(({ answer }) => answer === side);
     return roster?.members.find(({ id }) => id === member?.peer_id)?.until ?? null;
   };
   const periods = newest(
-    [...sides.flatMap((one) => whileMember(one.periods ?? [], leftAt(one))), ...hubs.periods],
+    [...sides.flatMap((one) => whileMember(one.periods, leftAt(one))), ...hubs.periods],
     ({ from }) => from,
     query.limit,
   );
@@ -140,7 +124,7 @@ export async function withEntries(
     access: far.length === 0 ? own.access : newest(access, ({ opened }) => opened.time, query.limit),
     access_count: access.length + cutOff,
     periods,
-    period_count: sides.reduce((sum, { period_count = 0 }) => sum + period_count, hubs.periods.length),
+    period_count: sides.reduce((sum, { period_count }) => sum + period_count, hubs.periods.length),
     entries,
     exits,
     incidents: roster ? incidentsByPeriods(evidenceOf(roster, records)) : [],
@@ -155,8 +139,7 @@ async function hubsOf(
   entries: readonly Reply<History>[],
   exits: readonly Reply<History>[],
 ) {
-  const answering = (replies: readonly Reply<History>[]) =>
-    replies.filter(({ answer }) => answer?.periods !== undefined);
+  const answering = (replies: readonly Reply<History>[]) => replies.filter(({ answer }) => answer !== null);
   const services = matches.filter(({ kind }) => kind === 'service');
   const asked = services.length === 0 ? [] : answering(entries);
   const replies = await askMembers(client, asked, (entry) =>

@@ -8,7 +8,6 @@ import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, Immutable, Replayed } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Range } from '../parse/filters.ts';
-import { measured } from './measured.ts';
 import { askMembers, type Member } from './members.ts';
 import { problemsIn, rosterOver, withIncidents } from './problems.ts';
 
@@ -50,13 +49,11 @@ async function speedAt(
   const isShort = last - first <= NEARBY_MS;
   const query = { of: id, since: isoTime(Math.max(0, first - NEARBY_MS)), until: isoTime(last + NEARBY_MS) };
   const eventsAt = async (host: Client) => (await host.get('/v1/history', { query })).events;
-  const ends = [entry, ...(own.exits ?? []).filter(({ peer_id }) => peer_id !== entry.peer_id)];
+  const ends = [entry, ...own.exits.filter(({ peer_id }) => peer_id !== entry.peer_id)];
   // All at once, so that a silent host costs its timeout only once.
   const roster = isShort ? await rosterOver(client, period) : undefined;
   const [[reply], [nearby], problems] = await Promise.all([
-    askMembers(client, [entry], (far) =>
-      measured(far.get('/v1/measurements', { query: { service: id, ...period } })),
-    ),
+    askMembers(client, [entry], (far) => far.get('/v1/measurements', { query: { service: id, ...period } })),
     askMembers(client, isShort ? [entry] : [], eventsAt),
     roster
       ? askMembers(client, ends, async (far, { peer_id }) =>
@@ -90,8 +87,7 @@ export async function speedThen(
   { since, until }: Range,
   now: number,
 ): Promise<readonly Speed[] | undefined> {
-  // An agent before 1.6 names no entries.
-  if (since === undefined || own.entries === undefined) return undefined;
+  if (since === undefined) return undefined;
   if (isPosition(since) || (until !== undefined && isPosition(until))) return undefined;
   const last = Math.min(now, until === undefined ? now : Date.parse(until));
   if (Date.parse(since) > last) return undefined;

@@ -3,7 +3,6 @@
 import type { Static } from 'typebox';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
-import { verdictIn } from '../../projections/verdict/older.ts';
 import { joinVerdicts } from '../../projections/verdict/verdict.ts';
 import type { CheckedService } from '../../src/api/schemas/members.ts';
 import type { Verdict } from '../../src/vocabulary/verdict.ts';
@@ -27,7 +26,6 @@ export type Checked<Row> = Omit<Row, 'verdict'> &
 export function joinEntries<Row extends BriefService>(
   rows: readonly Row[],
   replies: readonly Reply<readonly BriefService[]>[],
-  names: ReadonlyMap<string, string>,
 ): readonly Checked<Row>[] {
   const byEntry = new Map(
     replies.map((reply) => [
@@ -39,24 +37,19 @@ export function joinEntries<Row extends BriefService>(
     const reply = byEntry.get(row.source_peer_id);
     const { name = row.source_peer_id, is_local = false } = reply ?? {};
     const there = reply?.rows.get(row.id);
-    const verdictOf = (one: BriefService, isEntry: boolean) =>
-      verdictIn(one, isEntry, names.get(row.source_peer_id));
     const farExits = namedExits(row).flatMap((exit) => {
       const other = byEntry.get(exit);
       return (other?.is_local === false && other.rows.get(row.id)) || [];
     });
-    const others = farExits.map((one) => verdictOf(one, false));
+    const others = farExits.map(({ verdict }) => verdict);
     if (there?.source_peer_id !== row.source_peer_id) {
       const error = reply ? (reply.error ?? 'it has not received the service yet') : 'it is not a member';
-      const verdict = joinVerdicts(verdictOf(row, false), others);
+      const verdict = joinVerdicts(row.verdict, others);
       return { ...row, verdict, entry: { name, is_local, error, state: null } };
     }
     const { on_failure, status, carried_by, tunnel, unreachable, deviations } = there;
     const state = { on_failure, status, carried_by, tunnel, unreachable, ...(deviations && { deviations }) };
-    const verdict = joinVerdicts(
-      verdictOf(there, true),
-      is_local ? others : [verdictOf(row, false), ...others],
-    );
+    const verdict = joinVerdicts(there.verdict, is_local ? others : [row.verdict, ...others]);
     return { ...row, verdict, entry: { name, is_local, error: null, state } };
   });
 }
@@ -74,7 +67,7 @@ export async function withHubs<Row extends BriefService>(
 ): Promise<readonly Row[]> {
   const hubs = await askHubsNow(client, host, rows, known, only);
   return rows.map((row) =>
-    row.verdict?.exits ? { ...row, verdict: throughHubs(row.verdict, row.id, hubs) } : row,
+    row.verdict.exits ? { ...row, verdict: throughHubs(row.verdict, row.id, hubs) } : row,
   );
 }
 
@@ -113,5 +106,5 @@ export async function askEntries<Row extends BriefService>(
       ),
   );
   noteSilent(context, replies, 'the state of the services that enter at');
-  return { rows: joinEntries(rows, replies, names), names };
+  return { rows: joinEntries(rows, replies), names };
 }

@@ -6,14 +6,8 @@ import type { Peer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Failure } from '../failure.ts';
 
-/** Undefined: the agent is older than 1.11. */
-export async function giveHint(client: Client, id: string, address: string) {
-  const { status, body } = await client.call('POST', `/v1/peers/${encodeURIComponent(id)}/hint`, {
-    body: { address },
-    accept: [404],
-  });
-  return status === 404 ? undefined : body;
-}
+export const giveHint = (client: Client, id: string, address: string) =>
+  client.post(`/v1/peers/${encodeURIComponent(id)}/hint`, { body: { address } });
 
 export const issuerOf = (secret: string, peers: readonly Peer[]): Peer | undefined =>
   peers.find(
@@ -30,12 +24,11 @@ export async function findIssuer(
   const issuer = issuerOf(secret, peers);
   if (issuer === undefined || issuer.address === address) return issuer;
   const answer = await giveHint(client, issuer.id, address);
-  if (answer?.fault)
+  if (answer.fault)
     throw new Failure(
       EXIT.connection,
       `${issuer.name} issued this invitation, but has not proved its key at ${address}: ${answer.fault}. Check the address after the @.`,
     );
-  if (answer)
-    did(`found ${issuer.name} at ${address}; this host is already a member, so the invitation stays unused`);
-  return answer?.peer;
+  did(`found ${issuer.name} at ${address}; this host is already a member, so the invitation stays unused`);
+  return answer.peer;
 }

@@ -32,15 +32,9 @@ const AT_ONCE = 8;
 export const NO_HUBS: AtHubs = { periods: [], unknown: [], transits: [] };
 export const NOW = { since: 'now', until: 'now' } as const;
 
-async function hubsOf(client: Client, query: HubQuery): Promise<Hubs> {
-  const { status, body } = await client.call('GET', '/v1/hubs', { query, accept: [404] });
-  if (status === 404) throw new Failure(EXIT.general, 'its agent is older than 1.8');
-  return body;
-}
-
 /**
  * @param client reaches every member
- * @param entry speaks to the entry of the services. An older agent, or a credential without the scope, learns of no hub.
+ * @param entry speaks to the entry of the services. A credential without the scope learns of no hub.
  * @param exits further members that may have been hubs within the range
  */
 export async function askHubs(
@@ -50,7 +44,7 @@ export async function askHubs(
   exits: readonly Member[] = [],
   known: HubReplies = new Map(),
 ): Promise<AtHubs> {
-  const { status, body: own } = await entry.call('GET', '/v1/hubs', { query, accept: [403, 404] });
+  const { status, body: own } = await entry.call('GET', '/v1/hubs', { query, accept: [403] });
   if (status !== 200) return NO_HUBS;
   const { since, until = NOW.until } = query;
   const { uses } = own;
@@ -63,7 +57,7 @@ export async function askHubs(
   const ask = (far: Client) => {
     if (isPosition(since ?? '') || isPosition(until))
       throw new Failure(EXIT.usage, 'a log position is specific to one host; give a time instead');
-    return hubsOf(far, query);
+    return far.get('/v1/hubs', { query });
   };
   for (const [id, hub] of hubs) if (!known.has(id)) known.set(id, askMembers(client, [hub], ask));
   const replies = (await Promise.all([...hubs.keys()].map((id) => known.get(id) ?? []))).flat();
@@ -73,7 +67,8 @@ export async function askHubs(
     .flatMap(({ periods }) => periods.flatMap(({ period }) => [period.from, period.until ?? NOW.until]))
     .sort();
   const wider = { ...query, since: times[0], until: times.at(-1) };
-  const allUses = times.length === 0 || since === NOW.since ? uses : (await hubsOf(entry, wider)).uses;
+  const allUses =
+    times.length === 0 || since === NOW.since ? uses : (await entry.get('/v1/hubs', { query: wider })).uses;
   const isTime = (bound: string | undefined): bound is string =>
     Date.parse(bound ?? '') >= 0 && !isPosition(bound ?? '');
   const [first, last] = [isTime(since) ? since : '', isTime(until) ? isoTime(Date.parse(until) + 1) : null];
@@ -103,7 +98,7 @@ export async function askHubsNow<Row extends BriefService>(
   known?: HubReplies,
   only?: (row: Row) => boolean,
 ): Promise<AtHubs> {
-  const running = rows.filter((row) => row.verdict?.exits && (only?.(row) ?? true));
+  const running = rows.filter((row) => row.verdict.exits && (only?.(row) ?? true));
   if (only === undefined) return running.length === 0 ? NO_HUBS : askHubs(client, entry, NOW, [], known);
   const all: AtHubs[] = [];
   const ask = ({ id }: Row) => askHubs(client, entry, { ...NOW, service_id: id });
@@ -126,5 +121,5 @@ export function throughHubsOf(list: SiteList | undefined, toAllSites: boolean) {
   const hub = list.sites.find(({ is_hub }) => is_hub)?.gateways ?? [];
   return ({ id, target_peer_id, verdict }: BriefService): boolean =>
     !links.has(id) ||
-    (hub.some((one) => one.id === target_peer_id) ? toAllSites : Boolean(verdict?.exits?.fallback));
+    (hub.some((one) => one.id === target_peer_id) ? toAllSites : Boolean(verdict.exits?.fallback));
 }

@@ -1,20 +1,7 @@
-/** What the commands about measured traffic share: an older agent has none, and an answer may have gaps. */
+/** The gaps in an answer about measured traffic. */
 
-import { EXIT } from '../../src/vocabulary/errors.ts';
-import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer } from '../answers.ts';
-import { Failure, Refusal } from '../failure.ts';
-
-/** Explains the refusal of an agent that does not know the request. */
-export const measured = <T>(asked: Promise<T>): Promise<T> =>
-  asked.catch((error: unknown) => {
-    if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) throw error;
-    throw new Failure(
-      EXIT.general,
-      'the agent is older than 1.7 and does not store measurements. Upgrade it.',
-    );
-  });
 
 type ClientsKept = Answer<'GET /v1/measurements'>['clients_kept'];
 

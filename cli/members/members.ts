@@ -1,6 +1,5 @@
 /** Asks other members a question through the agent at hand, which forwards it. */
 import { EXIT, FORWARDING_POINTER } from '../../src/vocabulary/errors.ts';
-import { readForwardingFault } from '../../src/vocabulary/reasons/older.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
@@ -30,8 +29,7 @@ function reasonOf({ cause, message, details, exit }: Failure): string {
   if (cause instanceof Unreachable) return cause.reason;
   const forwarding =
     exit === EXIT.connection ? details.find(({ pointer }) => pointer === FORWARDING_POINTER) : undefined;
-  const where = forwarding?.message ?? readForwardingFault(message);
-  return where === undefined ? message.replace(/\.$/, '') : `not reachable ${where}`;
+  return forwarding ? `not reachable ${forwarding.message}` : message.replace(/\.$/, '');
 }
 
 /**
@@ -53,7 +51,7 @@ export async function askMembers<T>(
     } catch (error) {
       if (error instanceof Failure) return { ...member, answer: null, error: reasonOf(error) };
       if (member.is_local) throw error;
-      // An agent before 1.8 forwards answers unchecked.
+      // The forwarding agent does not check the large answers of a full member.
       return { ...member, answer: null, error: 'its response cannot be read' };
     }
   }

@@ -1,36 +1,16 @@
 /** The agent at hand, or a file, as the source of the cluster's past. */
 
-import {
-  type HostRecord,
-  olderRecord,
-  type RecordQuery,
-  type Source,
-} from '../../projections/verdict/collect.ts';
-import { EXIT } from '../../src/vocabulary/errors.ts';
+import type { HostRecord, RecordQuery, Source } from '../../projections/verdict/collect.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, orRefusal, Refusal } from '../failure.ts';
 import { askCluster, askMembers, type Member, membersAmong, type Reply } from './members.ts';
-import { problemsIn, recordedBy } from './problems.ts';
+import { problemsIn } from './problems.ts';
 
 export const ONE_HOST = 'this file has the log of one host; leave out --all.';
 const FORMER = 'it is no longer a member';
 
-async function recordOf(host: Client, query: RecordQuery): Promise<HostRecord> {
-  const { status, body } = await host.call('GET', '/v1/history/record', {
-    query: { ...query },
-    accept: [404],
-  });
-  if (status !== 404) return body;
-  const { since, until } = query;
-  const problems = await recordedBy(host, since, until);
-  const hubs = await orRefusal(host.get('/v1/hubs', { query: { since, until } }));
-  const activity = await orRefusal(host.get('/v1/activity', { query: { since } }));
-  return olderRecord(
-    problems,
-    hubs instanceof Refusal ? undefined : hubs,
-    activity instanceof Refusal ? [] : activity.repaired,
-  );
-}
+const recordOf = (host: Client, query: RecordQuery): Promise<HostRecord> =>
+  host.get('/v1/history/record', { query: { ...query } });
 
 /** The other members have the faults at this host's hubs, and are not asked. So the hubs are. */
 async function recordWithHubs(client: Client, query: RecordQuery): Promise<HostRecord> {
@@ -42,7 +22,6 @@ async function recordWithHubs(client: Client, query: RecordQuery): Promise<HostR
 export interface Asking {
   /** `host`: only the asked one. `all`: every member, also one that is known to be unreachable. */
   readonly scope?: 'host' | 'all' | undefined;
-  readonly outline?: Source['outline'];
   /** Replaces `usual`, which reads one host's record. */
   readonly record?: (
     host: Client,
@@ -54,20 +33,9 @@ export interface Asking {
 }
 
 /** By default a full member and a bundle speak for the cluster. A limited member, `--peer` and a single log speak for one host. */
-export function pastSource(client: Client, { scope, outline, record, onReplies }: Asking = {}): Source {
+export function pastSource(client: Client, { scope, record, onReplies }: Asking = {}): Source {
   return {
-    async outline(query) {
-      const { status, body } = await client.call('GET', '/v1/history/outline', {
-        query: { ...query },
-        accept: [404],
-      });
-      if (status !== 404) return body;
-      if (outline) return outline(query);
-      throw new Failure(
-        EXIT.general,
-        "this agent is older than 1.10 and has no timeline of the cluster. Upgrade it, or name a service, peer or network: 'arctic history THING'.",
-      );
-    },
+    outline: (query) => client.get('/v1/history/outline', { query: { ...query } }),
     async records(members, query, { peer_id, is_limited }) {
       const isWhole =
         scope === 'all' ||

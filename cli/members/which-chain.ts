@@ -1,6 +1,5 @@
 /** Follows the traffic of `arctic which` through hubs. Only a hub knows its networks and outages, so each one is asked. */
 import type { Static } from 'typebox';
-import { verdictIn } from '../../projections/verdict/older.ts';
 import type { WhichThroughHubs } from '../../src/api/schemas/questions.ts';
 import { MOST_HUBS } from '../../src/vocabulary/net/hubs.ts';
 import type { Answer } from '../answers.ts';
@@ -14,7 +13,7 @@ export type Hop = Static<typeof WhichThroughHubs>['chain'][number];
 function wayText({ onward, now, service }: Which, before: string): string {
   const own = `its service ${now.route?.service}`;
   const wide = `the route of ${own} also covers the hub's own networks; add a narrower route`;
-  const way = service && verdictLine(verdictIn(service, true), service);
+  const way = service && verdictLine(service.verdict, service);
   switch (onward) {
     case 'carried':
       return `decrypted, then ${way} (service ${now.route?.service} to ${now.route?.target_peer})`;
@@ -41,7 +40,6 @@ export async function followChain(
 ): Promise<readonly Hop[]> {
   const hops: Hop[] = [];
   const visited = [first.host];
-  // An older agent sends no `next`.
   for (let answer = first; answer.next;) {
     const { hub, hub_id, via } = answer.next;
     const add = (way: Hop['way'], text: string, service: string | null = null) =>

@@ -8,7 +8,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from './input.ts';
 import { momentLabel, readMoment } from './moment.ts';
 
-/** Undefined: the agent is too old to look names up. */
+/** Undefined: the name cannot be looked up, or the credential may not look up an ID. */
 export type Find = (name: string, as: Role) => Promise<Found | undefined>;
 
 export const findOn =
@@ -16,7 +16,7 @@ export const findOn =
   async (name, as) => {
     const { status, body } = await client.call('GET', '/v1/names', {
       query: { name, as },
-      accept: isId(name) ? [400, 403, 404] : [400, 404],
+      accept: isId(name) ? [400, 403] : [400],
     });
     return status === 200 ? body : undefined;
   };

@@ -1,6 +1,6 @@
 import type { Input } from './input.ts';
 
-/** The terms of an admission as fields of a request. An older agent refuses them, so an absent flag gives no field. */
+/** The terms of an admission as fields of a request. An absent flag gives no field. */
 export function roleFields(input: Input) {
   const [role, reach, client_networks, covers] = [
     input.text('role'),

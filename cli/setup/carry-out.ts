@@ -143,10 +143,9 @@ export async function peersOf(client: Client): Promise<readonly Peer[]> {
   return (await client.list('/v1/peers', 'peers')).filter(isMember);
 }
 
-/** With the site of this host, and the hub. An agent before v1.10 has no sites. */
+/** With the site of this host, and the hub. */
 export async function readSites(client: Client) {
-  const { status, body } = await client.call('GET', '/v1/sites', { accept: [404] });
-  const { sites, layout }: Answer<'GET /v1/sites'> = status === 404 ? { sites: [], layout: null } : body;
+  const { sites, layout } = await client.get('/v1/sites');
   const { peer_id } = await client.get('/v1/cluster/identity', { open: true });
   const own = sites.find(({ gateway_ids }) => gateway_ids.includes(peer_id));
   return { sites, layout, own, hub: sites.find(({ is_hub }) => is_hub) };

@@ -4,12 +4,11 @@ import { evidenceOf } from '../../projections/verdict/evidence.ts';
 import { incidentsOf, worstFirst } from '../../projections/verdict/incidents.ts';
 import type { Roster, SiteList } from '../../projections/verdict/roster.ts';
 import type { Incident } from '../../projections/verdict/story.ts';
-import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import type { Answer, BriefService } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
-import { Failure, orRefusal, Refusal } from '../failure.ts';
+import { orRefusal, Refusal } from '../failure.ts';
 import { type Checked, joinEntries, withHubs } from '../members/entry-states.ts';
 import { type HubReplies, throughHubsOf } from '../members/hubs.ts';
 import {
@@ -48,9 +47,6 @@ async function reportOf(
   briefly?: string,
 ): Promise<Report> {
   const cluster = await host.get('/v1/cluster/status', { query: { brief: briefly && true } });
-  // An agent of 1.4 forwards no request, and answers it itself.
-  if (briefly && cluster.peer_id !== briefly)
-    throw new Failure(EXIT.general, 'the queried agent is too old to forward requests');
   const [services, activity] = await Promise.all([
     orRefusal(briefServices(host, { source_peer_id: briefly }).then((rows) => addHubs(host, rows))),
     orRefusal(host.get('/v1/activity', { query: { since } })),
@@ -94,17 +90,14 @@ export async function askHosts(
 }
 
 /** Each service with the state at its entry. */
-export function checkedServices(
-  { cluster, services }: Report,
-  hosts: Hosts,
-): readonly Checked<BriefService>[] {
+export function checkedServices({ services }: Report, hosts: Hosts): readonly Checked<BriefService>[] {
   const replies = hosts.map(({ answer, error, ...member }): Reply<readonly BriefService[]> => {
     if (answer === null) return { ...member, answer, error };
     return answer.services instanceof Refusal
       ? { ...member, answer: null, error: answer.services.message }
       : { ...member, answer: answer.services, error: null };
   });
-  return joinEntries(listed(services), replies, new Map(cluster.peers.map(({ id, name }) => [id, name])));
+  return joinEntries(listed(services), replies);
 }
 
 export const evidenceIn = (roster: Roster, hosts: Hosts) =>

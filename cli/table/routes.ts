@@ -34,7 +34,7 @@ export const ROUTES: Group = {
       summary: 'List the routes of all services, or of one.',
       description:
         'Lists routes. To see how much each route is used, add --usage or --unused. The usage data comes ' +
-        "from each service's entry. If an entry does not respond or is older than v1.8.0, the usage of " +
+        "from each service's entry. If an entry does not respond, the usage of " +
         'its routes is shown as unknown, and those routes are not counted as unused.',
       flags: [
         { ...SERVICE, required: false },

@@ -1,6 +1,9 @@
 /** Fits advice to the command that prints it: to its user, its credential and the host that it asked. */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { UNKNOWN_FIELD } from '../../src/vocabulary/errors.ts';
+import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import type { Step } from '../../src/vocabulary/remedy.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
@@ -24,6 +27,21 @@ export const fitToAsker = (steps: readonly Step[], { tokenFile, farHost }: Asker
       ? { ...one, command: `${one.command} --recovery-token-file ${shellWord(tokenFile)}` }
       : one;
   });
+
+const isNotUnderstood = ({ message, details }: Failure): boolean =>
+  isUnknownOperation(message) || details.some((one) => one.message === UNKNOWN_FIELD);
+
+/** An agent of another major version may not know a request, or may omit a part of its answer. */
+export async function noteOtherMajor(error: unknown, context: Context): Promise<void> {
+  if (error instanceof Failure && !isNotUnderstood(error)) return;
+  const [agent, own] = [await context.agentVersion(), context.version].map(
+    (one) => /\d+/.exec(one ?? '')?.[0],
+  );
+  if (agent !== undefined && agent !== own)
+    context.terminal.note(
+      `Note: the agent runs Arctic ${agent}.x, and this CLI is version ${own}.x. That may cause the error below. Upgrade the older one, or run the command on the agent's host.`,
+    );
+}
 
 /** Explains why a command without a configured cluster got nowhere: this host has no agent, or only root has its credential. */
 export async function fitFailure(failure: Failure, { url, env, config }: Context): Promise<Failure> {

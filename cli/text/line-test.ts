@@ -13,14 +13,11 @@ import {
   WAYS,
 } from '../../events/line-test.ts';
 import type { LineTestProgress } from '../../src/line-test/contract.ts';
-import { FEATURES } from '../../src/vocabulary/features.ts';
-import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
-import { peerNames } from '../client/resolve.ts';
 import { readServerSentEvents } from '../client/server-sent-events.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Refusal, usageFailure } from '../failure.ts';
+import { connectionFailure } from '../failure.ts';
 import { fold } from '../output/output.ts';
 import { type Report, withProgress } from '../output/progress.ts';
 import { printable } from '../output/terminal.ts';
@@ -56,18 +53,6 @@ async function follow(client: Client, serviceId: string, body: Bounds, report: R
   throw connectionFailure("the link test ended without a result. See the entry's journal.");
 }
 
-/** An agent before 1.6 does not know the operation. */
-async function explainRefusal(client: Client, error: unknown): Promise<unknown> {
-  if (!(error instanceof Refusal) || !isUnknownOperation(error.message)) return error;
-  const { peer_id, version } = await client.get('/v1/cluster/identity', { open: true });
-  const name = (await peerNames(client)).get(peer_id) ?? peer_id;
-  return usageFailure(
-    printable(
-      `cannot run a link test: peer ${name} runs ${version}, and v${FEATURES.lineTests.since} or later is needed. First run 'arctic agent upgrade' on that peer.`,
-    ),
-  );
-}
-
 /** States the bounds, shows the progress on the status line, and gives the entry's result. Any member may be asked. */
 export async function runLineTest(
   context: Context,
@@ -91,8 +76,6 @@ export async function runLineTest(
     return await withProgress(context, 'connecting', (report) =>
       Promise.race([follow(client, serviceId, bounds, report), overdue]),
     );
-  } catch (error) {
-    throw await explainRefusal(client, error);
   } finally {
     cancel();
   }

@@ -9,28 +9,24 @@ import {
 } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Client } from '../client/client.ts';
-import { Failure, Refusal } from '../failure.ts';
+import { Failure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { ipv6Notes, takesAllIpv4 } from './ipv6-note.ts';
 import { withNetworks } from './route-sides.ts';
 
-/** `old`: the agent runs v1.4. Undefined: it could not be asked. */
+/** Undefined: the agent could not be asked. */
 export async function askNetworks(
   client: Client,
   peerId?: string,
-): Promise<readonly LocalNetwork[] | 'old' | undefined> {
+): Promise<readonly LocalNetwork[] | undefined> {
   try {
     const headers = peerId === undefined ? {} : { 'x-arctic-peer': peerId };
     return (await client.get('/v1/networks', { headers })).networks;
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
-    return error instanceof Refusal && error.status === 404 ? 'old' : undefined;
+    return undefined;
   }
 }
-
-/** Whether the agent that is asked knows `include_local`. */
-export const knowsLocalNetworks = async (client: Client): Promise<boolean> =>
-  (await askNetworks(client)) !== 'old';
 
 export interface NotedRoute extends Prefixes, Omit<Terms, 'declared'> {
   /** Absent for a new route with the default. */
@@ -54,14 +50,9 @@ export async function localNotes(
   routes: readonly NotedRoute[],
   include: string,
 ): Promise<readonly string[]> {
-  const [networks, known] = await Promise.all([askNetworks(client, entry.id), knowsLocalNetworks(client)]);
-  if (networks === 'old')
-    return [
-      `Note: ${entry.name} runs v1.4, which does not exclude local networks from routes. If a route covers one of that host's own networks, the local traffic is captured too.`,
-    ];
-  const coverage = coverageOf(networks ?? []);
+  const coverage = coverageOf((await askNetworks(client, entry.id)) ?? []);
   const declared = { own: entry.client_networks ?? [], others: [] };
-  const notes = routes.flatMap(({ include_local = known ? false : null, ...route }) => {
+  const notes = routes.flatMap(({ include_local = false, ...route }) => {
     const { parts, guarded, behind } = coverage({ ...route, include_local }, { ...route, declared });
     const subject = `Note: the route ${route.dest_cidr === null ? `from ${route.source_cidr}` : `to ${route.dest_cidr}`}`;
     const onUplinks =

@@ -1,4 +1,4 @@
-/** Words for the way by which the asked agent reaches a peer's API. An agent older than 1.6.0 names none. */
+/** Words for the way by which the asked agent reaches a peer's API. */
 import type { Peer } from '../answers.ts';
 import type { Column } from '../output/output.ts';
 

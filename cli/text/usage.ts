@@ -57,7 +57,7 @@ function columnsOf({ by, rows }: Usage): readonly Column<Row>[] {
     value: (row: Row) => labelOf(row, by),
     ...(by !== 'client' && { shrinkTo: 10 }),
   };
-  // The host's own directions are the reverse of a client's at an exit. An agent before 1.8 gives only those.
+  // The host's own directions are the reverse of a client's at an exit.
   if (rows.some((row) => row.download_bytes !== undefined))
     return [
       label,

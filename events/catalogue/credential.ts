@@ -32,8 +32,8 @@ export const Credential = Type.Object(
 );
 
 /**
- * Takes the place of `credential.created` when a scope is newer than that type. An older agent does not know such a credential, and
- * so grants it nothing. The scopes are open texts: an agent ignores those that it does not know.
+ * Takes the place of `credential.created` when a scope is newer than that type. The scopes are open texts: an agent ignores those
+ * that it does not know.
  */
 export const CredentialIssued = Type.Object(
   {

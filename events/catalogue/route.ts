@@ -38,16 +38,13 @@ const choice = {
   except_cidrs: Type.Array(CidrField, { maxItems: MOST_IN_CHOICE }),
 };
 
-/**
- * In place of `route.added`. Older agents ignore it, so they ignore `route.updated` and `route.deleted` of this key too. For that
- * reason a key never changes between plain and narrowed: another route takes its place.
- */
+/** In place of `route.added`. A key never changes between plain and narrowed: another route takes its place. */
 export const RouteNarrowAdded = Type.Object(
   { ...RouteAdded.properties, ...choice },
   { additionalProperties: false },
 );
 
-/** In place of `route.added`, and ignored by older agents like a narrowed route. A change of its traffic replaces the route. */
+/** In place of `route.added`. A change of its traffic replaces the route. */
 export const RouteSiteAdded = Type.Object(
   {
     ...RouteNarrowAdded.properties,

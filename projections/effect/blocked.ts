@@ -2,10 +2,10 @@
 
 import type { Hlc, RouteKey } from '../../src/vocabulary/brand.ts';
 import type { Named } from '../../src/vocabulary/effect.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { isNarrowed, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { BLOCKED_NAME, PROTECTED_ID } from '../../src/vocabulary/sites.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { ProtectedNetwork } from '../desired/contract.ts';
 import { UNDECLARED } from '../desired/declared-networks.ts';
 import { MAX_ROUTES, sortedBy } from '../desired/guarded-routes.ts';
@@ -110,7 +110,8 @@ export function withBlocked(
   const around = new Map(sites.blocked.map(({ cidr }) => [cidr, [cidr, ...widerNetworks(cidr)]]));
   const blocking = peers().flatMap((peer): Routing => {
     const { id, name, agent_version } = peer;
-    if (agent_version !== undefined && !supports(agent_version, 'blockedNetworks')) return [];
+    // In a past state, a host may have run a release without the block.
+    if (agent_version !== undefined && isOlder(agent_version, '1.11.0')) return [];
     const own = byEntry.get(id) ?? [];
     const routed = wholeDestinations(own);
     const routes = blockedFor(sites, peer)

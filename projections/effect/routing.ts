@@ -1,6 +1,6 @@
 import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import type { Hop, Named } from '../../src/vocabulary/effect.ts';
-import { supports } from '../../src/vocabulary/features.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import { operatorsRoutes } from '../access/policy.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
@@ -79,7 +79,8 @@ export function routingOf(state: RoutingState): Routing {
       access: access.get(service.source_peer_id),
       on_failure: service.on_failure,
       ...(service.use_standby === false && { use_standby: false }),
-      isChained: version === undefined || supports(version, 'chains'),
+      // In a past state, the entry may have run a release without hubs.
+      isChained: version === undefined || !isOlder(version, '1.6.0'),
       isAtHub: hubs.has(service.source_peer_id),
       routes: matchesAmong<RoutedRoute>(state.routes.ofService(service.id), state, service.source_peer_id),
     };

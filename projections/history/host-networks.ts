@@ -13,11 +13,11 @@ import {
 } from '../../events/time/flapping.ts';
 import type { Work } from '../../src/scheduling/slices.ts';
 import type { Position } from '../../src/vocabulary/brand.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { localLapse, type Period } from '../../src/vocabulary/time/period.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { LocalNetwork } from '../desired/local-networks.ts';
 import { type EventMark, markOf } from './event-mark.ts';
 import { createMerge } from './ordered-merge.ts';
@@ -43,7 +43,7 @@ const placeOf = (log: NetworkLog, moment: Moment | undefined, edge: 'first' | 'l
       : { position: log.positionAt(moment[edge]), ms: moment[edge] };
 
 const isOlderStart = (event: AnyEvent): boolean =>
-  event.type === 'agent.started' && !supports(event.data.version, 'networkRecords');
+  event.type === 'agent.started' && isOlder(event.data.version, '1.10.0');
 
 /** The run of an older agent voids the record before it, and has none itself. */
 function recordAt(log: NetworkLog, place: Place): { readonly event?: Change; readonly isKnown: boolean } {

@@ -2,11 +2,11 @@
 
 import type { NameOf } from '../../events/text/describe.ts';
 import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { isDrift } from '../../src/vocabulary/text/deviation-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { CAUSES } from '../../src/vocabulary/time/period.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import { worstFirst } from '../verdict/incidents.ts';
 import { downtimesIn } from './downtimes.ts';
 import {
@@ -29,7 +29,7 @@ function whyUnrecorded(log: EpisodeLog, point: Point): string | null {
   const start = lastStart(log, point.position);
   if (start?.type !== 'agent.started' || lastBoundary(log, point.position)?.type === 'agent.stopped')
     return 'the agent was not running';
-  return supports(start.data.version, 'outcomes')
+  return !isOlder(start.data.version, '1.7.0')
     ? null
     : `agent ${start.data.version} did not record its problems`;
 }

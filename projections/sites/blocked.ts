@@ -3,10 +3,10 @@
  * sites' gateways block it until an operator releases it, or a site has it again. Pure.
  */
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
 import { hasDeparted, servedNetworks } from './view.ts';
 
@@ -67,6 +67,7 @@ export function blockOf(views: Views, host: PeerId, address: string) {
   const peer = views.peers.get(host);
   const { networks, except } = blockedAt(views.sites(), peer);
   const found = except.some((cidr) => isWithin(address, cidr)) ? undefined : blockedAround(networks, address);
-  if (found === undefined || !supports(peer?.agent_version, 'blockedNetworks')) return undefined;
+  // In a past state, the host may have run a release without the block.
+  if (found === undefined || isOlder(peer?.agent_version ?? '', '1.11.0')) return undefined;
   return { cidr: found.cidr, site: views.sites().nameOf(found.site_id) ?? found.site_id };
 }

@@ -3,9 +3,9 @@
  * row, key and number included, with both sides as addresses. Every reader of a route's traffic reads its matches. Pure.
  */
 import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
-import { supports } from '../../src/vocabulary/features.ts';
 import { type AnyChoice, fullChoice } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES, namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import type { PeerView, RouteView, SitesView, Views } from '../views.ts';
@@ -29,12 +29,14 @@ type State = Partial<Pick<Views, 'sites'>> & {
   readonly peers?: { get(id: PeerId): Partial<Pick<PeerView, 'agent_version'>> | undefined };
 };
 
-/** An older gateway still sends the sites' traffic by its route for the internet, and its exit must take that. */
+/** In a past state, a gateway before 1.11 sent the sites' traffic by its route for the internet. */
+export const exceptsSites = (version: string | undefined): boolean =>
+  version === undefined || !isOlder(version, '1.11.0');
+
 function sparesSites({ peers }: State, sites: SitesView, entry: PeerId | undefined): boolean {
   if (entry === undefined || sites.layout === undefined) return false;
-  const version = peers?.get(entry)?.agent_version;
   const isGateway = sites.all.some(({ gateways }) => gateways.includes(entry));
-  return isGateway && (version === undefined || supports(version, 'internetRoutes'));
+  return isGateway && exceptsSites(peers?.get(entry)?.agent_version);
 }
 
 function expand<Row extends Route>(

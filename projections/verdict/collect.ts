@@ -1,5 +1,3 @@
-/** Asks agents and copied logs for the replies about a past time. */
-import { driftText } from '../../src/vocabulary/text/repair-text.ts';
 import { evidenceOf } from './evidence.ts';
 import { storyOf } from './merge.ts';
 import type { Roster } from './roster.ts';
@@ -77,19 +75,6 @@ export interface Source {
 export interface Collected extends Evidence, Omit<Outline, 'roster'> {
   readonly since: string;
 }
-
-/** An agent before 1.10 has the same record in three answers, with only the last repair of each item. */
-export const olderRecord = (
-  { conditions, periods, downtimes }: HostRecord,
-  hubs: HostRecord['hubs'],
-  repaired: readonly (Parameters<typeof driftText>[0] & Record<'found_at' | 'repaired_at', string>)[] = [],
-): HostRecord => ({
-  ...{ conditions, periods, downtimes, hubs },
-  notes: repaired.map((one) => ({
-    ...({ kind: 'repair', type: 'drift.found', details: [] } as const),
-    ...{ time: one.found_at, until: one.repaired_at, text: driftText(one) },
-  })),
-});
 
 export async function collect(source: Source, query: Query): Promise<Collected> {
   const outline = await source.outline(query);

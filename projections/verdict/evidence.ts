@@ -1,6 +1,7 @@
 /** The one builder of the merge's input, from the members' replies about the present or the past. Pure. */
 import { utcText } from '../../src/vocabulary/time/moment.ts';
-import { type AnsweredService, olderAbout, verdictIn } from './older.ts';
+import type { Verdict } from '../../src/vocabulary/verdict.ts';
+import { olderAbout } from './older.ts';
 import { indexRoster, type Roster, type RosterIndex } from './roster.ts';
 import { DETECTION_SPREAD_MS, endOf } from './spans.ts';
 import type { Account, Evidence } from './story.ts';
@@ -12,7 +13,7 @@ type Recorded = Partial<Pick<Account, 'conditions' | 'periods' | 'downtimes' | '
 interface Present extends Pick<Recorded, 'conditions' | 'hubs'> {
   readonly peers: readonly (Readonly<Record<'id' | 'state', string>> &
     Partial<Readonly<Record<'reason' | 'reason_code' | 'last_seen_at' | 'reached_by', string | null>>>)[];
-  readonly services?: readonly (AnsweredService & { readonly id: string })[];
+  readonly services?: readonly { readonly id: string; readonly verdict: Verdict }[];
 }
 
 /** A text is the reason why the member gave no reply. */
@@ -38,8 +39,8 @@ function withPresent(account: Account, { peers, services = [] }: Present, roster
       const [entry = ''] = roster.endsOf(row.id, { from: null });
       const isEntry = entry === account.peer_id;
       const of = { service_id: row.id, service: roster.nameOf(row.id), until: null };
-      return verdictIn(row, isEntry, roster.nameOf(entry))
-        .faults.filter(({ cause, counted }) => (isEntry || counted) && cause !== 'agent_starting')
+      return row.verdict.faults
+        .filter(({ cause, counted }) => (isEntry || counted) && cause !== 'agent_starting')
         .map((fault) => ({ ...fault, ...of, from: fault.since }));
     }),
     unreachable: lost.map(({ id, reason = null, reason_code, reached_by }) => ({

@@ -175,7 +175,6 @@ export function createLocation(core: Core, gossip: GossipService): Location {
     const written = declared();
     const advertised = settings.advertiseAddress ?? written;
     const events = decideAdoption(peer, {
-      peers: views.peers.list(),
       sightings: gossip.sightings(),
       isOwn: (host) => findAddress(addresses, host) !== undefined,
       uplink: addresses.uplink[0]?.host,

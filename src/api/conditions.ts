@@ -2,9 +2,7 @@ import { isKnownType } from '../../events/catalogue.ts';
 import { lossesIn } from '../../events/log/lost-events.ts';
 import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
-import { ignoringLocks } from '../../projections/locks.ts';
-import { ignoredRoutes } from '../../projections/narrowed-routes.ts';
-import { fullMembers, limitedMembers, unreviewedRefusals, usesRoles } from '../../projections/roles.ts';
+import { fullMembers, limitedMembers, unreviewedRefusals } from '../../projections/roles.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -23,7 +21,6 @@ import type {
 import { gatewayFacts } from '../health/gateways.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { supports } from '../vocabulary/features.ts';
 import { schemeOf } from '../vocabulary/net/endpoint.ts';
 import { likenessOf } from '../vocabulary/succession.ts';
 import { isoTime } from '../vocabulary/time/hlc.ts';
@@ -150,7 +147,6 @@ export function factsOf(context: ApiContext): Facts {
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
-    ignoredRoutes: ignoredRoutes(views),
     access: accessFacts(views),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
@@ -200,7 +196,6 @@ export function factsOf(context: ApiContext): Facts {
           reasonCode: status.reason_code,
           isUnrelated: status.unrelated,
           ...(status.forked_at === null ? {} : { forkedAt: status.forked_at }),
-          version: status.agent_version,
           closedPorts: status.closed_ports,
           fallbacks: status.fallbacks,
           lag: status.lag,
@@ -215,7 +210,6 @@ export function factsOf(context: ApiContext): Facts {
           heardBy: status.heard_by,
           reachedBy: status.reached_by,
           reachedThrough: status.reached_through,
-          keyExchange: status.key_exchange,
         };
       }),
     services: views.services.list().map((service) => {
@@ -237,7 +231,6 @@ export function factsOf(context: ApiContext): Facts {
         verdict,
         avoidsStandby: service.use_standby === false,
         isOffStandby: Boolean(paths?.tcp.isStandbyOnly ?? paths?.tunnel.isStandbyOnly),
-        oldEnds: oldEndsOf(context, service),
         fallbackExit: fallback
           ? (views.peers.get(fallback.peer_id as PeerId)?.name ?? fallback.peer_id)
           : null,
@@ -282,16 +275,9 @@ function uplinkFacts({ views, paths, identity }: ApiContext): readonly UplinkFac
   return views.peers
     .list()
     .filter(isMember)
-    .flatMap(({ id, name, agent_version, registered }) => {
-      const isLocal = id === identity.peerId;
-      return paths.uplinksOf(id).map((one) => ({
-        ...one,
-        peerId: id,
-        peer: name,
-        isLocal,
-        isIgnored: !isLocal && registered && !supports(agent_version, 'uplinks'),
-      }));
-    });
+    .flatMap(({ id, name }) =>
+      paths.uplinksOf(id).map((one) => ({ ...one, peerId: id, peer: name, isLocal: id === identity.peerId })),
+    );
 }
 
 /** A hub passes its clients' addresses on, so a limited member also feeds the services of its exits. */
@@ -314,15 +300,9 @@ function routesWithAnySource(views: Views): RoleFacts['anySource'] {
 
 function roleFacts(views: Views): RoleFacts {
   const { terms, lastSeqOf } = views.roles();
-  const full = fullMembers(views);
-  const tooOld = full.filter(
-    (peer) => usesRoles(views) && peer.registered && !supports(peer.agent_version, 'roles'),
-  );
   return {
-    full: full.map(({ name }) => name),
-    tooOld: tooOld.map(({ name }) => name),
+    full: fullMembers(views).map(({ name }) => name),
     anySource: routesWithAnySource(views),
-    ignoringLocks: ignoringLocks(views).map(({ name }) => name),
     limited: limitedMembers(views).map(({ id, name }) => {
       const { count, last } = unreviewedRefusals(views, id) ?? {};
       return {
@@ -334,22 +314,6 @@ function roleFacts(views: Views): RoleFacts {
       };
     }),
   };
-}
-
-/** A downgrade leaves such an end, and so does a change that was made at an older host. Only the other ends report it. */
-function oldEndsOf({ views, identity }: ApiContext, service: ServiceView) {
-  const ends = [service.source_peer_id, ...namedExits(service)];
-  const used = [
-    ...(service.traffic_class ? [['trafficClasses', `--class ${service.traffic_class}`] as const] : []),
-    ...(service.use_standby === false ? [['standbyUse', '--no-standby'] as const] : []),
-  ];
-  if (used.length === 0 || !ends.includes(identity.peerId)) return [];
-  return ends.flatMap((id) => {
-    const peer = views.peers.get(id);
-    if (id === identity.peerId || peer?.agent_version === undefined || !isMember(peer)) return [];
-    const flags = used.flatMap(([feature, flag]) => (supports(peer.agent_version, feature) ? [] : flag));
-    return flags.length === 0 ? [] : { peer: peer.name, flags };
-  });
 }
 
 function standbyFacts({ views, exits }: ApiContext, service: ServiceView) {

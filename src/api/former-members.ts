@@ -1,10 +1,8 @@
 /** Gathers the facts about former members, for their health conditions. */
 
-import { isPastEnd, wasLimited } from '../../events/roles/standing.ts';
 import { isMember } from '../commands/peers.ts';
 import type { FormerMemberFacts } from '../health/facts.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 import type { ApiContext } from './context.ts';
 
 type Context = Pick<ApiContext, 'views' | 'log' | 'identity' | 'peerSide'>;
@@ -20,23 +18,13 @@ export function formerMemberFacts(context: Context): FormerMemberFacts {
   const { views, log } = context;
   const roles = views.roles();
   const formers = views.peers.list().filter(({ departures }) => departures.length > 0);
-  if (formers.length === 0) return { all: [], olderFullMembers: [] };
-  const older = othersOf(context).filter(({ agent_version }) => !supports(agent_version, 'finalRemovals'));
-  const forks = log
-    .claims()
-    .flatMap((claim) =>
-      claim.kind === 'fork' && !wasLimited(roles, claim) && !isPastEnd(roles, claim) ? claim : [],
-    );
+  if (formers.length === 0) return { all: [] };
   const held = log.versionVector();
   const others = othersOf(context).map((peer) => ({ peer, seen: context.peerSide.observed(peer.id) }));
   return {
-    olderFullMembers: older.filter(({ role }) => role === undefined).map(({ name }) => name),
-    all: formers.map(({ id, name, role, last_seq = 0 }) => {
+    all: formers.map(({ id, name, role }) => {
       const end = roles.ends.get(id)?.seq ?? Number.POSITIVE_INFINITY;
       const wasFull = role === undefined;
-      // An older agent follows the longest removal and every reported fork.
-      const differs =
-        roles.ends.has(id) && (last_seq > end || forks.some(({ peer, after }) => peer === id && after < end));
       const removedAt = (wasFull && roles.ends.get(id)?.asOf) || 0;
       const missing = others.filter(
         ({ seen }) => seen.state === 'unreachable' && Date.parse(seen.last_seen_at ?? '') < removedAt,
@@ -55,8 +43,7 @@ export function formerMemberFacts(context: Context): FormerMemberFacts {
         ignored,
         ignoredAt: (newest && log.recordedAt(newest.position)) ?? 0,
         missedBy: missing.flatMap(({ peer }) => (disputedBy.includes(peer) ? [] : peer.name)),
-        olderAgents: older.filter((peer) => differs || disputedBy.includes(peer)).map((peer) => peer.name),
-        disputedBy: disputedBy.filter((peer) => !older.includes(peer)).map((peer) => peer.name),
+        disputedBy: disputedBy.map((peer) => peer.name),
       };
     }),
   };

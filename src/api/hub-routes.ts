@@ -3,11 +3,10 @@
 import type { InvitationView } from '../../projections/views.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { supports } from '../vocabulary/features.ts';
 import type { ApiContext } from './context.ts';
 
 /**
- * Empty if the invitation leaves its host no choice of networks, or the hub is too old to say.
+ * Empty if the invitation leaves its host no choice of networks.
  * @param branch the IP address of the new gateway. A route through it already leads to the branch.
  */
 export async function hubRoutesFor(
@@ -18,9 +17,7 @@ export async function hubRoutesFor(
   if (site_id !== null || client_networks !== undefined) return [];
   const hub = views.sites().get(views.sites().layout?.hub_id);
   const gateways = hub?.gateways ?? [];
-  const asked = gateways.includes(identity.peerId)
-    ? [identity.peerId]
-    : gateways.filter((id) => supports(views.peers.get(id)?.agent_version, 'hubRoutes'));
+  const asked = gateways.includes(identity.peerId) ? [identity.peerId] : gateways;
   const routesOf = (peers: readonly PeerId[]) =>
     Promise.all(peers.map((id) => peerSide.routedNetworksOf(id)));
   const isSilent = (all: readonly unknown[]) => all.length > 0 && all.every((one) => one === undefined);

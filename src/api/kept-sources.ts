@@ -7,7 +7,6 @@ import { clientNetworks, segmentsOf, siteSegments } from '../../projections/desi
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import type { PeerView, ServiceView } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
-import { supports } from '../vocabulary/features.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { ApiContext } from './context.ts';
 
@@ -43,11 +42,6 @@ export function keptSourceFaults({
     if (!isExit && entry.id !== local) return null;
     if (!entry.client_networks?.length && entry.site_id === undefined)
       return { kind: 'no_networks', peer: entry.name };
-    // A host that is still joining has not told its version.
-    const old = exits.find(
-      ({ id, agent_version }) => id !== local && agent_version && !supports(agent_version, 'keptSources'),
-    );
-    if (old !== undefined) return { kind: 'old_exit', peer: old.name };
     if (!isExit) return null;
     conflicts ??= keptSourcesAt(views, local).conflicts;
     const conflict = conflicts.find((one) => one.entry === entry.id);

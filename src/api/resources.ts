@@ -185,7 +185,6 @@ export function serviceResource(
     fully_transparent: service.fully_transparent,
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
     on_failure: service.on_failure,
-    // The CLI of v1.4.0 compares this answer between hosts as text, so the fields keep their order.
     ...addedValues(service),
     route_count: context.views.routes.countOf(service.id),
     routes: lazyList(routes, (route) => routeResource(context.views, route)),

@@ -53,8 +53,8 @@ import { serviceEndpoints } from './handlers/services.ts';
 import { siteEndpoints } from './handlers/sites.ts';
 import { wayBackEndpoints } from './handlers/way-back.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
+import { serialise } from './http/json.ts';
 import { helloOf } from './http/links.ts';
-import { serialiseFor } from './http/older-causes.ts';
 import { isOwnSocket } from './http/proxy.ts';
 import { represent } from './http/representation.ts';
 import { type SharedPort, sharePort } from './http/shared-port.ts';
@@ -179,7 +179,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     }
   });
   app.addHook('preValidation', requireSignedBody);
-  app.addHook('preSerialization', serialiseFor(context));
+  app.addHook('preSerialization', serialise);
   app.addHook('onSend', noteLastSeq(context));
   app.addHook('onSend', represent);
   app.addHook('onResponse', async (request, reply) => {

@@ -8,11 +8,9 @@ import { branchOf, missingLinks } from '../../projections/sites/links.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
-import { isMember } from '../commands/peers.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 import type { ServiceClient } from '../measurements/contract.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
-import { supports } from '../vocabulary/features.ts';
 import { bitsOf, cidrOfBits, isCidr } from '../vocabulary/net/cidr.ts';
 import { isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
 
@@ -81,10 +79,7 @@ function undeclaredNetworks(
     return { site, ...network, refused: { service: service.name, client } };
   });
   const idle = own ? lans.map(({ cidr }) => ({ site: own, cidr, isAssumed: false })) : [];
-  const needsWholeList = views.peers
-    .list()
-    .some((one) => isMember(one) && one.role === undefined && !supports(one.agent_version, 'addedNetworks'));
-  const all = [...idle, ...used].map((one) => ({ ...one, needsWholeList }));
+  const all = [...idle, ...used];
   return [...new Map(all.map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
 }
 

@@ -2,25 +2,20 @@
 
 import type { Consent } from '../../events/roles/consent.ts';
 import { bootstrapName } from '../../events/text/describe.ts';
-import { hasLocks } from '../../projections/locks.ts';
-import { isLimited } from '../../projections/roles.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { atOnce } from '../scheduling/slices.ts';
 import type { Hlc, PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { supports } from '../vocabulary/features.ts';
 import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
 import { freeName, looksReserved, shapeOf } from '../vocabulary/text/free-name.ts';
-import { requireEnforcing } from './access/old-agents.ts';
 import { clientNetworkEvents, requireClientNetworks } from './client-networks.ts';
 import type { AdmissionTerms } from './contract.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { requireUnowned } from './network-owner.ts';
 import { applyForwardRules, decideAdmitPeer, isMember, type PeerCandidate, requirePeer } from './peers.ts';
 import { decideHandOver } from './replace.ts';
-import { type RoleCommand, requireReach, requireRolesPossible } from './roles.ts';
+import { type RoleCommand, requireReach } from './roles.ts';
 import { siteOfInvitation } from './sites/grant.ts';
 import { withPeer } from './staged-views.ts';
 
@@ -52,7 +47,6 @@ export function requireTerms(
     : {};
   requireGrantable(views, { ...granted, replaces: old?.id }, context);
   if (role === 'full') return { ...granted, replaces: old?.id };
-  requireRolesPossible(views, context);
   return { ...granted, reach: reach ?? old?.reach ?? [], replaces: old?.id };
 }
 
@@ -163,16 +157,10 @@ export function decideAdmitOnTerms(
   const { peer_id: id, consent } = candidate;
   if (terms.replaces === id)
     throw new HandshakeError('HANDSHAKE_FAILED', otherReason('the new host cannot replace itself'));
-  if (terms.reach === undefined && !isLimited(views, id) && hasLocks(views))
-    requireFeature([rowOf(candidate)], 'serviceLocks');
-  // Its setup would join the cluster, and then fail to make it a gateway.
-  if (terms.site_id !== undefined && supports(candidate.version, 'sites'))
-    requireEnforcing(views, [rowOf(candidate)]);
   const room = vacated(views, terms);
   const named = terms.reach ? { ...candidate, name: nameApart(room, candidate) } : candidate;
   const events = [...decideAdmitPeer(room, named, context).events];
   if (terms.reach !== undefined) {
-    requireRolesPossible(views, context);
     // A former member keeps the changes that it made as one.
     const data = {
       last_seq: views.roles().lastSeqOf(id),

@@ -2,15 +2,13 @@
 import { isIP } from 'node:net';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { PeerView } from '../../projections/views.ts';
-import { supports } from '../vocabulary/features.ts';
 import { formatAddress, splitAddress } from '../vocabulary/net/address.ts';
 import { schemeOf } from '../vocabulary/net/endpoint.ts';
 import type { Sighting } from './contract.ts';
 import { decideMove } from './move.ts';
-import { isMember, MOST_ENDPOINTS } from './peers.ts';
+import { MOST_ENDPOINTS } from './peers.ts';
 
 export interface Surroundings {
-  readonly peers: readonly PeerView[];
   readonly sightings: readonly Sighting[];
   /** Whether an interface of this host has the address. */
   readonly isOwn: (host: string) => boolean;
@@ -22,16 +20,14 @@ export interface Surroundings {
 
 /** No events while the recorded address stays. */
 export function decideAdoption(self: PeerView, around: Surroundings): readonly AnyNewEvent[] {
-  const { peers, sightings, isOwn, uplink, advertised } = around;
+  const { sightings, isOwn, uplink, advertised } = around;
   const { host: recorded, port } = splitAddress(self.address);
   const wasAdopted = self.inside_address !== undefined;
-  // An older member would send its traffic to the new address, even if it reaches only the private one.
-  const hasOlder = peers.some((peer) => isMember(peer) && !supports(peer.agent_version, 'natAddresses'));
   const current = sightings.flatMap(({ host, isCurrent }) => (isCurrent ? [host] : [])).sort();
   const own = current.find(isOwn);
   if (advertised !== undefined) {
     const { host } = splitAddress(advertised);
-    if (wasAdopted || hasOlder || isIP(host) === 0 || isOwn(host)) return [];
+    if (wasAdopted || isIP(host) === 0 || isOwn(host)) return [];
     // A host that joins through the private address may record it for all members, and those outside would lose this host.
     if (isOwn(recorded)) return adoption(self, self.address, advertised);
     // A member behind the same router reaches only the private address.
@@ -39,7 +35,7 @@ export function decideAdoption(self: PeerView, around: Surroundings): readonly A
       ? adoption(self, formatAddress({ host: own, port }), advertised)
       : [];
   }
-  if (!wasAdopted && (hasOlder || !isOwn(recorded))) return [];
+  if (!wasAdopted && !isOwn(recorded)) return [];
 
   const translated = current.find((host) => host !== recorded && !isOwn(host));
   // One member that reaches an adopted address keeps it in force, so two that disagree cause no flapping.

@@ -5,7 +5,6 @@ import type { ClientId, PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { newClientId } from '../vocabulary/ids.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { requireLicense } from './gate.ts';
 import { revokeInvitations } from './invitation-state.ts';
 import { covers, type Scope } from './scopes.ts';
@@ -44,13 +43,6 @@ export function decideCreateCredential(
     (scope) => scope !== 'audit.read' && scope !== 'history.read' && scope !== 'cluster.sync',
   );
   const isNewer = released.length < scopes.length && !scopes.includes('admin');
-  // Every member must be able to list and revoke it.
-  const others = views.peers
-    .list()
-    .filter(
-      (peer) => peer.membership === 'member' && peer.id !== context.localPeer && peer.role === undefined,
-    );
-  if (isNewer) requireFeature(others, scopes.includes('history.read') ? 'historyScope' : 'auditScope');
   const created: AnyNewEvent = isNewer
     ? { type: 'credential.issued', entity: clientId, data: { ...data, scopes: [...scopes] } }
     : { type: 'credential.created', entity: clientId, data: { ...data, scopes: released, shared: false } };

@@ -2,7 +2,7 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { RouteView } from '../../projections/views.ts';
 import type { ServiceId } from '../vocabulary/brand.ts';
 import { type Choice, isNarrowed } from '../vocabulary/net/route-choice.ts';
-import { choiceData } from './narrowed-routes.ts';
+import { choiceData } from './route-choice.ts';
 
 /**
  * What a change does to connections that are established already. By default they go on as they are, until they end by

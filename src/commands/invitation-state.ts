@@ -3,7 +3,7 @@ import type { InvitationView, Views } from '../../projections/views.ts';
 
 /**
  * An invitation ends with its author's credential and its issuer's full membership. That follows from the views, because the member that
- * revokes a credential may be older, or may not know the invitation yet.
+ * revokes a credential may not know the invitation yet.
  */
 export function invitationState(
   views: Pick<Views, 'credentials' | 'peers'>,
@@ -19,7 +19,7 @@ export function invitationState(
   return hasAuthor && host?.departures.length === 0 && host.role === undefined ? 'valid' : 'revoked';
 }
 
-/** Revokes the selected invitations that are still open. An issuer of v1.5 obeys only these events. */
+/** Revokes the selected invitations that are still open. */
 export const revokeInvitations = (
   views: Pick<Views, 'admission'>,
   now: number,

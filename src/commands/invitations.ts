@@ -3,7 +3,6 @@ import type { Consent } from '../../events/roles/consent.ts';
 import type { InvitationView, Views } from '../../projections/views.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { FEATURES } from '../vocabulary/features.ts';
 import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
 import { requireTerms, type TermsCommand } from './admission-terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -124,8 +123,8 @@ export function decideUseInvitation(
     throw new HandshakeError(
       'HANDSHAKE_FAILED',
       otherReason(
-        `invitation ${invitation.id} admits a limited member, which needs v${FEATURES.roles.since} or later and an identity ` +
-          'that is newer than v1.4; upgrade the new host, delete its database and key, and join again',
+        `invitation ${invitation.id} admits a limited member, which needs an identity that is newer than v1.4; ` +
+          "delete the new host's database and key, and join again",
       ),
     );
   return { events: [used], result: invitation };

@@ -3,21 +3,19 @@ import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import type { Decision } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { isMember } from './peers.ts';
 
 const notRunning = ({ name }: ServiceView, reason: string | null) =>
   new ArcticError('UNAVAILABLE', `cannot test service ${name}, because it does not run: ${reason}.`);
 
-/** The entry of a service, if it can run a line test. */
+/** The entry of a service, if it is a member. */
 export function requireTestEntry(views: Views, service: ServiceView): PeerView {
   const entry = views.peers.get(service.source_peer_id);
   if (entry === undefined || !isMember(entry)) throw notRunning(service, 'its entry is not a member');
-  requireFeature([entry], 'lineTests');
   return entry;
 }
 
-/** The exit that the entry uses, if it can take part. `reason` says why the entry uses none. */
+/** The exit that the entry uses. `reason` says why the entry uses none. */
 export function requireTestExit(
   views: Views,
   service: ServiceView,
@@ -26,7 +24,6 @@ export function requireTestExit(
 ): PeerView {
   const exit = inUse && views.peers.get(inUse);
   if (exit === undefined) throw notRunning(service, reason);
-  requireFeature([exit], 'lineTests');
   return exit;
 }
 

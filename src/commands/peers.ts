@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { namedExits } from '../../projections/desired/relevant.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError, type ErrorDetail } from '../vocabulary/errors.ts';
@@ -15,11 +14,10 @@ import {
   SETS_PEER,
 } from '../vocabulary/peer-settings.ts';
 import { HandshakeError, otherReason, peerReason } from '../vocabulary/reasons/peer.ts';
-import { isDefault, settingsIn } from '../vocabulary/setting.ts';
+import { settingsIn } from '../vocabulary/setting.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import { decideWithdrawSecrets, type Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { requireChangeable, requireFull, requireLicense, requireUnexpired } from './gate.ts';
 import { refuseLeavingLocked } from './locks.ts';
 import { namedLimit, type RoleCommand, refuseLastFull, roleEvents } from './roles.ts';
@@ -193,10 +191,6 @@ export function decideUpdatePeer(
       command,
       (row, value) => value != null && !sameValue(value, peer[row.field] ?? row.default),
     );
-    // The entries dial a peer's ports. On any other setting the peer acts itself.
-    for (const { added, ...row } of rows)
-      if (added && !isDefault(row, set[row.field]))
-        requireFeature(type === 'peer.ports_set' ? entriesOf(views, id) : [peer], added.feature);
     const written = type === 'peer.updated' ? data : set;
     return Object.keys(written).length > 0 ? [{ type, entity: id, data: written } as AnyNewEvent] : [];
   });
@@ -235,14 +229,6 @@ function namedPeerEvents(peer: PeerView, command: UpdatePeerCommand): readonly A
   return [...released, ...added]
     .filter(({ field, data }) => command[field] != null && data[field] !== undefined)
     .map(({ type, data }) => ({ type, entity: peer.id, data }) as AnyNewEvent);
-}
-
-/** The members that dial a peer as their exit. */
-function entriesOf(views: Views, exit: PeerId): readonly PeerView[] {
-  const entries = new Set(
-    views.services.list().flatMap((one) => (namedExits(one).includes(exit) ? [one.source_peer_id] : [])),
-  );
-  return views.peers.list().filter((peer) => isMember(peer) && entries.has(peer.id));
 }
 
 /** For every new peer. A stored peer without this event skips its forward rules. */

@@ -12,7 +12,7 @@ const isChange = (event: AnyNewEvent): boolean =>
     : event.type !== 'cluster.lock_acquired' && CATALOGUE[event.type].stream === 'config';
 
 /**
- * Adds the operator's reason to the events of a decision. Members of 1.7 refuse a new type from a limited member, so such a member
+ * Adds the operator's reason to the events of a decision. Members refuse that event from a limited member, so such a member
  * keeps the reason in its local events. So does a new host, for the events that it may bring along when it joins as a limited one.
  */
 export function explained(

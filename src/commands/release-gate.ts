@@ -3,7 +3,7 @@ import type { EventType } from '../../events/catalogue.ts';
 import { GATED_VERSION, NEW_EVENT_TYPES } from '../../events/release.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { isOlder } from '../vocabulary/features.ts';
+import { isOlder } from '../vocabulary/version.ts';
 
 /** The members whose last announced version is before `version`. */
 export const outdatedMembers = (views: Pick<Views, 'peers'>, version = GATED_VERSION): readonly PeerView[] =>

@@ -10,7 +10,7 @@ import type { RouteKey, ServiceId } from '../vocabulary/brand.ts';
 import { bitsOf } from '../vocabulary/net/cidr.ts';
 import { choiceText, destinationOf, isWithin, overlaps } from '../vocabulary/net/route-choice.ts';
 import { ADDED_ROUTE_SETTINGS } from '../vocabulary/route-settings.ts';
-import { choiceData } from './narrowed-routes.ts';
+import { choiceData } from './route-choice.ts';
 
 const serviceOf = ({ data }: AnyEvent) => ('service_id' in data ? (data.service_id as ServiceId) : undefined);
 

@@ -7,14 +7,13 @@ import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
 import type { Work } from '../scheduling/slices.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { supports } from '../vocabulary/features.ts';
 import { likenessOf } from '../vocabulary/succession.ts';
 import { clientNetworkEvents } from './client-networks.ts';
 import type { Withdrawal } from './credentials.ts';
 import type { Decision, DecisionContext } from './decision.ts';
 import { requireChangeable } from './gate.ts';
 import { absenceOf, decideRemovePeer, decideUpdatePeer, isMember, requirePeer } from './peers.ts';
-import { requireRolesPossible, roleEvents } from './roles.ts';
+import { roleEvents } from './roles.ts';
 import { decideUpdateService, type ServiceChange } from './services.ts';
 import { gatewayEvents } from './sites/gateways.ts';
 import { stageViews, withPeer } from './staged-views.ts';
@@ -66,7 +65,6 @@ function inheritedLimit(
   if (old.reach === undefined) return [];
   const reach = [...new Set([...old.reach, ...(successor.reach ?? [])])].slice(0, MOST_IN_REACH).sort();
   if (successor.role === 'limited') return roleEvents(views, successor, { reach }, context);
-  requireRolesPossible(views, context);
   const last_seq = views.roles().lastSeqOf(successor.id);
   return [{ type: 'peer.limited', entity: successor.id, data: { last_seq, reach } }];
 }
@@ -89,7 +87,6 @@ export function* decideHandOver(
           site,
           [...site.gateways.filter((id) => id !== old.id && id !== successor.id), successor.id],
           networks ?? [],
-          context,
         )
       : clientNetworkEvents(successor, networks)),
   ];
@@ -108,7 +105,7 @@ export function* decideHandOver(
   }
   const removal =
     old.membership === 'removed' ? undefined : decideRemovePeer(views, old.id, lastSeq, context);
-  const takesUplinks = successor.uplinks === undefined && supports(successor.agent_version, 'uplinks');
+  const takesUplinks = successor.uplinks === undefined;
   return {
     events: [...events, ...(removal?.events ?? []), ...(takesUplinks ? uplinkEvents(successor, old) : [])],
     result: removal?.result ?? { kept: null },

@@ -3,7 +3,6 @@
 import { MOST_UNDONE } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { LIMITED_EVENTS, type Role } from '../../events/roles/standing.ts';
-import { hasLocks } from '../../projections/locks.ts';
 import { fullMembers, unreviewedRefusals } from '../../projections/roles.ts';
 import { isHub } from '../../projections/sites/layout.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
@@ -11,7 +10,6 @@ import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { networkCidr } from './cidr.ts';
 import type { DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { sameValue } from './same-value.ts';
 
 export interface RoleCommand {
@@ -34,15 +32,6 @@ export function requireReach({ role, reach }: RoleCommand): readonly string[] | 
   return [...new Set(reach.map((cidr, at) => networkCidr(cidr, `/reach/${at}`)))].sort();
 }
 
-/** Every full member must enforce a limit. */
-export function requireRolesPossible(views: Views, { localPeer }: Pick<DecisionContext, 'localPeer'>): void {
-  // A limited member states its own version, and must not block this by a false one.
-  const others = views.peers
-    .list()
-    .filter(({ id, departures, role }) => id !== localPeer && departures.length === 0 && role === undefined);
-  requireFeature(others, 'roles');
-}
-
 /** The peer's events that this host holds keep their meaning. */
 export function roleEvents(
   views: Views,
@@ -56,7 +45,6 @@ export function roleEvents(
   const last_seq = views.roles().lastSeqOf(peer.id);
   if (role === 'full') {
     if (terms === undefined) return [];
-    if (hasLocks(views)) requireFeature([peer], 'serviceLocks');
     return [
       {
         type: 'peer.raised',
@@ -85,7 +73,6 @@ export function roleEvents(
       '/role',
       `cannot make ${peer.name} a limited member: it is a gateway of the hub, which passes on the addresses of all sites. First choose another hub with 'arctic sites connect --${peer.site_id === views.sites().layout?.hub_id ? '' : 'standby-'}hub SITE'.`,
     );
-  requireRolesPossible(views, context);
   refuseLockOut(views, peer, context);
   return [limit];
 }

@@ -7,7 +7,6 @@ import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { mapping, type Work } from '../scheduling/slices.ts';
 import type { Cidr, RouteKey, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { supports } from '../vocabulary/features.ts';
 import { newRouteKey } from '../vocabulary/ids.ts';
 import { familyOf, widerNetworks } from '../vocabulary/net/cidr.ts';
 import { hasIpv6Twin, ipv6Twins } from '../vocabulary/net/ipv6-twin.ts';
@@ -29,10 +28,9 @@ import { ALL_SITES, namesSites, type RouteSites, sitesOfRoute } from '../vocabul
 import { utcText } from '../vocabulary/time/moment.ts';
 import { networkCidr } from './cidr.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
-import { choiceData, requireAtEnds, requireChoice } from './narrowed-routes.ts';
+import { choiceData, requireChoice } from './route-choice.ts';
 import { requireService } from './services.ts';
 import { invalid, requireSite } from './sites/lookup.ts';
 
@@ -64,8 +62,6 @@ export function* decideAddRoutes(
   requireChangeable(views, context);
   const service = requireService(views, serviceId);
   const rules = yield* mapping(routes, (route, i) => checkRule(views, route, `/routes/${i}`));
-  if (rules.some(isNarrowed)) requireAtEnds(views, service, 'narrowedRoutes');
-  if (rules.some(namesSites)) requireAtEnds(views, service, 'sites');
   const asked = new Map<string, string>();
   const first = views.routes.nextNumber(serviceId);
   const events = yield* mapping(rules, (rule, i): AnyNewEvent => {
@@ -86,7 +82,6 @@ export function* decideAddRoutes(
         value === null
           ? []
           : settingEvents(
-              views,
               service,
               row,
               some.map((i) => events[i]?.entity as RouteKey),
@@ -131,19 +126,9 @@ function addition(entity: RouteKey, service_id: ServiceId, number: number, rule:
     : { type: 'route.added', entity, data };
 }
 
-/** The entry, if it is known to be too old. A peer that has just joined may not have stated its version yet. */
-function outdatedEntry(views: Views, service: ServiceView, { added }: AddedRow) {
-  const entry = views.peers.get(service.source_peer_id);
-  return entry?.agent_version === undefined || supports(entry.agent_version, added.feature) ? [] : [entry];
-}
-
-/**
- * Gives the value for a new destination whose command names none. An entry that is too old acts as if the setting were unset, and
- * the route keeps that meaning after an upgrade. Only a summary needs `include_site`, which spares most routes a second event.
- */
+/** Gives the value for a new destination whose command names none. Only a summary needs `include_site`, which spares most routes a second event. */
 function usualSetting(views: Views, service: ServiceView, row: AddedRow) {
-  const usual =
-    row.default === row.unset || outdatedEntry(views, service, row).length > 0 ? null : row.default;
+  const usual = row.default === row.unset ? null : row.default;
   const own = views.peers.get(service.source_peer_id)?.client_networks ?? [];
   const around = new Set<string>(own.flatMap((cidr) => widerNetworks(cidr)));
   return (route: Prefixes & RouteSites & AddedRouteSettings) => {
@@ -156,15 +141,7 @@ function usualSetting(views: Views, service: ServiceView, row: AddedRow) {
   };
 }
 
-function settingEvents(
-  views: Views,
-  service: ServiceView,
-  row: AddedRow,
-  keys: readonly RouteKey[],
-  value: unknown,
-) {
-  if (value !== null && value !== row.unset)
-    requireFeature(outdatedEntry(views, service, row), row.added.feature);
+function settingEvents(service: ServiceView, row: AddedRow, keys: readonly RouteKey[], value: unknown) {
   return Array.from({ length: Math.ceil(keys.length / MOST_ROUTES_AN_EVENT) }, (_, i) =>
     settingEvent(
       service.id,
@@ -192,7 +169,7 @@ function sameRoute(views: Views, serviceId: ServiceId, rule: Rule, except?: stri
 
 /**
  * An omitted field keeps its value. A route that becomes narrowed or plain is replaced by one with the next number, which is the
- * result: only a deletion takes a route from older agents whatever else is written to it. So is a route with a site whose traffic changes.
+ * result: the two kinds have different event types. So is a route with a site whose traffic changes.
  */
 export function decideUpdateRoute(
   views: Views,
@@ -227,21 +204,19 @@ export function decideUpdateRoute(
   );
   const service = requireService(views, serviceId);
   const choosesOther = choiceText(rule) !== choiceText(route);
-  if (choosesOther && isNarrowed(rule)) requireAtEnds(views, service, 'narrowedRoutes');
   const settingsFor = (key: RouteKey, held: AddedRouteSettings) =>
     ADDED_ROUTE_SETTINGS.flatMap((row) => {
       const isNew = row.field === 'include_site' && rule.dest_cidr !== route.dest_cidr;
       const { include_local = route.include_local ?? null } = command;
       const usual = isNew ? usualSetting(views, service, row)({ ...rule, include_local }) : null;
       const { [row.field]: value = route[row.field] ?? usual } = command;
-      return value === (held[row.field] ?? null) ? [] : settingEvents(views, service, row, [key], value);
+      return value === (held[row.field] ?? null) ? [] : settingEvents(service, row, [key], value);
     });
   if (
     [rule, route].some(namesSites)
       ? trafficKey(rule) !== trafficKey(route)
       : isNarrowed(rule) !== isNarrowed(route)
   ) {
-    if (namesSites(rule)) requireAtEnds(views, service, 'sites');
     refuseDuplicate(sameRoute(views, serviceId, rule), rule, '');
     const [key, number] = [newRouteKey(context.ids), views.routes.nextNumber(serviceId)];
     const events: readonly AnyNewEvent[] = [

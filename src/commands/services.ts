@@ -1,6 +1,5 @@
 import { ulid } from 'ulid';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { fullMembers } from '../../projections/roles.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError, type ErrorDetail } from '../vocabulary/errors.ts';
@@ -14,15 +13,11 @@ import {
   type ServiceSettings,
   settingOf,
 } from '../vocabulary/service-settings.ts';
-import { isDefault } from '../vocabulary/setting.ts';
-import { requireEnforcingEnds } from './access/old-agents.ts';
 import { interfaceCidr } from './cidr.ts';
 import { withKeptSource } from './client-networks.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable, requireUnexpired } from './gate.ts';
-import { requireNarrowingAtNewEnds } from './narrowed-routes.ts';
 import { isMember } from './peers.ts';
 import { sameValue } from './same-value.ts';
 
@@ -61,8 +56,6 @@ export function decideCreateService(
     ...withImplied(canonical(command)),
   } as Settings;
   checkRules(views, id, settings, new Set(Object.keys(settings)));
-  if (settings.locked) requireLocksPossible(views, context);
-  requireEnforcingEnds(views, settings);
   const added = Object.keys(addedValues(settings));
   const events = eventsOf('service.created', id, settings, new Set([...RELEASED_FIELDS, ...added]));
   return {
@@ -91,9 +84,6 @@ export function decideUpdateService(
   // The stored action may differ from the one in force (`failureActionOf`), and must not reappear with the standbys.
   if (changed.has('use_standby')) changed.add('on_failure');
   if (changed.size > 0) checkRules(views, id, settings, changed);
-  if (settings.locked && changed.has('locked')) requireLocksPossible(views, context);
-  requireNarrowingAtNewEnds(views, service, settings);
-  requireEnforcingEnds(views, settings);
   const events = [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)];
   const showsOthers = SETTINGS.some(
     ({ field, kind }) => changed.has(field) && (field === 'keep_source' || kind.startsWith('peer')),
@@ -188,7 +178,6 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   if (first !== undefined) {
     throw new ArcticError('INVALID_REQUEST', `${first.pointer.slice(1)} ${first.message}.`, faults);
   }
-  requireSupport(views, settings, changed);
   if (changed.has('name')) {
     const other = views.services.list().find((one) => one.id !== id && one.name === settings.name);
     if (other !== undefined) {
@@ -218,26 +207,6 @@ const sameAddress = (
         addressOf(one[field]) === addressOf(settings[field]),
     );
 };
-
-/** A site may send its request to any full member. This host's own version may not be in the log yet, as after a restore. */
-function requireLocksPossible(views: Views, { localPeer }: DecisionContext): void {
-  requireFeature(
-    fullMembers(views).filter(({ id }) => id !== localPeer),
-    'serviceLocks',
-  );
-}
-
-function requireSupport(views: Views, settings: Settings, changed: ReadonlySet<string>): void {
-  for (const setting of ADDED_SETTINGS) {
-    const { field, added } = setting;
-    if (isDefault(setting, settings[field]) || ![field, ...added.actedOnBy].some((one) => changed.has(one)))
-      continue;
-    const peers = SETTINGS.filter((one) => added.actedOnBy.includes(one.field))
-      .flatMap((one) => peersIn(one, settings[one.field]))
-      .flatMap((peer) => views.peers.get(peer as PeerId) ?? []);
-    requireFeature(peers, added.feature);
-  }
-}
 
 const withImplied = (command: ServiceChange): ServiceChange =>
   command.use_standby === false ? { on_failure: 'reject', ...command } : command;

@@ -11,10 +11,9 @@ import {
   uplinksOf,
 } from '../vocabulary/net/uplinks.ts';
 import type { Decision } from './decision.ts';
-import { requireFeature } from './features.ts';
 import { sameValue } from './same-value.ts';
 
-/** An absent list stays as it is, and an empty one is cleared. Clearing needs no version, so it also works after a downgrade. */
+/** An absent list stays as it is, and an empty one is cleared. */
 export function uplinkEvents(peer: PeerView, command: Declared): readonly AnyNewEvent[] {
   const listOf = (field: keyof Declared) => (command[field] ?? peer[field] ?? []).map(canonicalUplink);
   const data = { uplinks: listOf('uplinks'), standby_uplinks: listOf('standby_uplinks') };
@@ -24,7 +23,6 @@ export function uplinkEvents(peer: PeerView, command: Declared): readonly AnyNew
     throw new ArcticError('INVALID_REQUEST', `cannot set the uplinks of peer ${peer.name}: ${found.fault}.`, [
       { pointer: `/${found.field}`, message: 'is invalid' },
     ]);
-  if (data.uplinks.length > 0) requireFeature([peer], 'uplinks');
   return [{ type: 'peer.uplinks_set', entity: peer.id, data }];
 }
 

@@ -96,8 +96,6 @@ export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => voi
     // Another member may refuse a good token, because of its clock or its lag. This agent decides.
     if (response.status === 401 && host) await ask('/v1/timeline/head', {}, {});
     else if (response.status === 401) onEnd(api);
-    if (response.status === 404 && host)
-      throw new Error('That peer is not a member, or its version is too old for this view.');
     throw await refusal(response);
   }
 

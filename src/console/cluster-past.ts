@@ -1,11 +1,5 @@
 /** Loads the cluster's past for the period of the timeline, with the builder of `arctic history`. */
-import {
-  type Collected,
-  collect,
-  type HostRecord,
-  olderRecord,
-  type Source,
-} from '../../projections/verdict/collect.ts';
+import { type Collected, collect, type HostRecord, type Source } from '../../projections/verdict/collect.ts';
 import { type Api, queryText } from './api.ts';
 import { askEach } from './members.ts';
 import { rangeOf } from './place.ts';
@@ -19,19 +13,8 @@ const SHORT_LOG = 20_000;
 const sourceOf = (api: Api, host: string | undefined): Source => ({
   outline: (query) => api.get('/v1/history/outline', { ...query }, { host }),
   async records(members, query, { peer_id, is_limited }) {
-    const { since, until } = query;
-    async function recordOf(member: string | undefined) {
-      const how = { host: member };
-      return api
-        .get('/v1/history/record', { ...query }, how)
-        .catch(async () =>
-          olderRecord(
-            await api.get('/v1/problems', { since, at: until }, how),
-            await api.get('/v1/hubs', { since, until }, how).catch(() => undefined),
-            (await api.get('/v1/activity', { since }, how)).repaired,
-          ),
-        );
-    }
+    const recordOf = (member: string | undefined) =>
+      api.get('/v1/history/record', { ...query }, { host: member });
     const own = await recordOf(host);
     const others = is_limited ? [] : members.filter(({ id }) => id !== peer_id);
     // A cheap request finds a silent member within seconds, and a long log is no silence.

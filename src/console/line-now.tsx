@@ -8,12 +8,12 @@ interface End {
   readonly name: string;
 }
 
-/** With `serviceId`, only that service is listed; otherwise all that move data. Hosts before 1.6 have no such figures. */
+/** With `serviceId`, only that service is listed; otherwise all that move data. */
 export function LineNow({ near, far, serviceId }: { near: End; far: End; serviceId: string | undefined }) {
   const { api, pulse } = useSession();
   const { data, stale } = useLoad(near.id, pulse.tick, () => api.get('/v1/traffic', {}, { host: near.id }));
   if (data === undefined || stale) return null;
-  const line = data.lines?.find(({ peer_id }) => peer_id === far.id);
+  const line = data.lines.find(({ peer_id }) => peer_id === far.id);
   const services = data.services.flatMap(({ service_id, name, side, throughput }) => {
     if (throughput === undefined) return [];
     const both = [throughput.download, throughput.upload];

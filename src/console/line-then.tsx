@@ -16,7 +16,6 @@ const LINE_ROWS = [
   ['Loss', 'loss_percent', (value: number) => `${rounded(value)} %`],
 ] as const;
 
-/** An entry before 1.7 has no such figures. */
 export function LineThen({ entry, service, at }: { entry: string; service: string; at: string }) {
   const { api, pulse } = useSession();
   const isGrowing = Date.now() + pulse.skew - Date.parse(at) < COMPLETE_AFTER_MS;

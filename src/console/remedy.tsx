@@ -1,11 +1,11 @@
-import { leadText, placeText, type Step, stepsOf } from '../vocabulary/remedy.ts';
+import { leadText, placeText, type Step } from '../vocabulary/remedy.ts';
 import { Copyable } from './parts.tsx';
 
 /** A step may come from another member. So only a plain call of one of these programs gets a button, and no shell syntax. */
 const PLAIN = /^(arctic|systemctl|journalctl|sysctl|modprobe|timedatectl) [\w =:,./@-]+$/;
 
 interface Props {
-  readonly condition: Parameters<typeof stepsOf>[0];
+  readonly condition: { readonly steps: readonly Step[] };
   /** The members that report it. The reader's browser is on none of them, so each command names its host. */
   readonly hosts: readonly string[];
 }
@@ -36,7 +36,7 @@ function Action({ step, hosts }: Pick<Props, 'hosts'> & { readonly step: Step })
 
 export const Remedy = ({ condition, hosts }: Props) => (
   <>
-    {stepsOf(condition).map((step) => (
+    {condition.steps.map((step) => (
       <Action key={`${step.text} ${step.command}`} step={step} hosts={hosts} />
     ))}
   </>

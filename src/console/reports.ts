@@ -13,7 +13,7 @@ import { hubQuestions } from './hub-questions.ts';
 import { askEach } from './members.ts';
 import { useLoad, useSession } from './session.ts';
 
-/** A narrow credential or an older agent leaves parts out. */
+/** A narrow credential leaves parts out. */
 export interface Report {
   readonly observations: readonly Observation[];
   /** Of the present. */

@@ -11,7 +11,7 @@ export const stateOf = ({ id }: Service, observations: Observations): string =>
 /** The row of a service or site whose host has yet to reply. */
 export const LOADING = { state: 'unknown', reason: 'loading…', bits_per_second: null } as const;
 
-/** What happens to a service's traffic, in the glossary's words. An agent before 1.8 sends no verdict. */
+/** What happens to a service's traffic, in the glossary's words. */
 export function wordOf({ id }: Pick<Service, 'id'>, observations: Observations): string {
   const { state = 'unknown', verdict, traffic, reason } = observations.get(id) ?? {};
   if (reason === LOADING.reason) return reason;

@@ -13,9 +13,9 @@ import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
-import { isOlder } from '../vocabulary/features.ts';
 import type { Ids } from '../vocabulary/ids.ts';
 import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
+import { isOlder } from '../vocabulary/version.ts';
 import { FAILURES, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 

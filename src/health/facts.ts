@@ -65,8 +65,6 @@ export interface Facts {
     /** The hub cannot reach another site. */
     readonly isOfFarSite?: boolean;
   }[];
-  /** Members that are too old for the narrowed routes of their services, with the names of these routes. */
-  readonly ignoredRoutes?: readonly { readonly peer: string; readonly routes: string }[];
   readonly access?: AccessFacts;
   readonly guard?: GuardFacts;
   readonly clones?: CloneReport;
@@ -96,8 +94,6 @@ export interface UplinkFacts extends UplinkHealth {
   readonly peerId: string;
   readonly peer: string;
   readonly isLocal: boolean;
-  /** The peer was downgraded to a version without uplinks. */
-  readonly isIgnored?: boolean;
 }
 
 export interface HostFacts {
@@ -325,14 +321,11 @@ export interface FormerMemberFacts {
     /** Its stored events past its pin, and when the last one arrived (ms since the epoch). */
     readonly ignored: number;
     readonly ignoredAt: number;
-    /** Names of the members that count other events of it: those before 1.9, and the others. */
-    readonly olderAgents: readonly string[];
+    /** Names of the members that count other events of it. */
     readonly disputedBy: readonly string[];
     /** Names of the unreachable members that were last heard before the removal of this full member. */
     readonly missedBy: readonly string[];
   }[];
-  /** Names of the full members before 1.9. */
-  readonly olderFullMembers: readonly string[];
 }
 
 export interface MembershipFacts {
@@ -408,7 +401,6 @@ export interface PeerFacts {
   /** Ids of the members that hear it. Null or absent: unknown. */
   readonly heardBy?: readonly string[] | null;
   /** Of its agent. Null or absent: unknown. */
-  readonly version?: string | null;
   /** A service from this host has it as an exit, and it does not call back. Only doctor tells. */
   readonly isMissed?: boolean;
   /** A service from this host has it as an exit, and reaches no exit over TCP. Only doctor tells. */
@@ -417,8 +409,6 @@ export interface PeerFacts {
   readonly reachedBy?: 'direct' | 'held' | 'member' | null;
   /** The members that pass requests on to it. */
   readonly reachedThrough?: readonly string[];
-  /** Of the session with it. Absent without one, or if the agent is older than 1.8. */
-  readonly keyExchange?: string | undefined;
   /** What this host found when it tried by itself. */
   readonly tried?: {
     /** Undefined when it answers; else why not. */
@@ -478,8 +468,6 @@ export interface ServiceFacts {
   readonly avoidsStandby?: boolean;
   /** It skips an exit that only a standby uplink reaches. Only the agent can tell. */
   readonly isOffStandby?: boolean;
-  /** The ends that are too old for its class or its `--no-standby`. Only the agent can tell. */
-  readonly oldEnds?: readonly { readonly peer: string; readonly flags: readonly string[] }[];
   /** The name of the fallback exit in use. Only the agent can tell. */
   readonly fallbackExit?: string | null;
   /** The peers whose departure has stopped it. Only the agent can tell. */
@@ -520,7 +508,7 @@ export interface ServiceFacts {
 }
 
 export type KeptSourceFault =
-  | { readonly kind: 'no_networks' | 'old_exit'; readonly peer: string }
+  | { readonly kind: 'no_networks'; readonly peer: string }
   | { readonly kind: 'conflict'; readonly text: string }
   | {
       readonly kind: 'own_lan';
@@ -662,11 +650,8 @@ export interface OwnRole {
 }
 
 export interface RoleFacts {
-  /** Names of the full members, and of those among them whose agents do not know the roles that the cluster uses. */
+  /** Names of the full members. */
   readonly full: readonly string[];
-  readonly tooOld: readonly string[];
-  /** Names of the full members that do not know the locks that the cluster uses. */
-  readonly ignoringLocks?: readonly string[];
   readonly limited: readonly {
     readonly id: string;
     readonly name: string;
@@ -684,10 +669,8 @@ export interface RoleFacts {
 
 /** A network at a site that is not among the site's networks. */
 export interface UndeclaredNetwork {
-  readonly site: { readonly name: string; readonly networks: readonly string[] };
+  readonly site: { readonly name: string };
   readonly cidr: string;
-  /** A full member is too old for `--add-networks`. */
-  readonly needsWholeList?: boolean;
   /** The prefix length is a guess. */
   readonly isAssumed: boolean;
   /** Present if a client there has tried to reach another site. */
@@ -724,8 +707,6 @@ export interface PairFacts {
 }
 
 export interface AccessFacts {
-  /** The names of the entries and exits whose agents ignore the rules. */
-  readonly tooOld: readonly string[];
   /** Each `deny` that denies nothing, with the numbers of the `allow` rules that cancel it. */
   readonly cancelled: readonly {
     readonly id: number;

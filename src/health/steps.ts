@@ -24,9 +24,6 @@ export const readLog = (text: string, pattern?: string): Advice => ({
 
 export const doctorOn = (host: string): Step => on(host, asRoot('Check for problems.', 'arctic doctor'));
 
-export const upgradeOn = (host: string): Step =>
-  on(host, asRoot('Upgrade the agent.', 'arctic agent upgrade'));
-
 /** A limited member keeps the address for itself, so every member may run this. */
 export const setAddress = (peer: string, address?: string): string =>
   `arctic peers update ${shellWord(peer)} --address ${address === undefined ? 'HOST:PORT' : shellWord(address)}`;

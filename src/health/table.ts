@@ -11,7 +11,6 @@ import { KEPT_SOURCE_CONDITIONS } from './conditions/kept-sources.ts';
 import { LICENSE_CONDITIONS } from './conditions/license.ts';
 import { LOCAL_NETWORK_CONDITIONS } from './conditions/local-networks.ts';
 import { MEASUREMENT_CONDITIONS } from './conditions/measurements.ts';
-import { OLD_AGENT_CONDITIONS } from './conditions/old-agents.ts';
 import { OWN_ADDRESS_CONDITIONS } from './conditions/own-address.ts';
 import { PEER_PORT_CONDITIONS } from './conditions/peer-ports.ts';
 import { PEER_CONDITIONS } from './conditions/peers.ts';
@@ -48,7 +47,6 @@ export const CONDITIONS: readonly Condition[] = [
   ...FORMER_MEMBER_CONDITIONS,
   ...LICENSE_CONDITIONS,
   ...ROLE_CONDITIONS,
-  ...OLD_AGENT_CONDITIONS,
   ...TRAFFIC_CONDITIONS,
   ...SERVICE_CONDITIONS,
   ...GUARD_CONDITIONS,

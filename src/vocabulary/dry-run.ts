@@ -1,6 +1,5 @@
 /**
- * A dry run has a path of its own. An older agent would ignore a header or a parameter and make the change, but it refuses an
- * unknown path. Members sign the path of a request that they forward.
+ * A dry run has a path of its own, because members sign the path of a request that they forward.
  */
 import { isCidr } from './net/cidr.ts';
 
@@ -15,7 +14,6 @@ interface Network {
   readonly next_hops?: readonly string[];
 }
 
-/** An agent before 1.10 takes the further words for peers that it does not know. */
 const wordsOf = ({ cidr, leads_to, is_uplink, is_main, next_hops = [] }: Network) =>
   [cidr, leads_to, is_uplink ? 'uplink' : [], is_main ? 'main' : [], next_hops].flat();
 

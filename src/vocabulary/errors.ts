@@ -157,3 +157,6 @@ export const clusterLocked = (
     'CLUSTER_LOCKED',
     `the cluster is locked by ${lock.holder} (${lock.purpose}) until ${until}; try again then, or free it with: arctic cluster unlock`,
   );
+
+/** The message of a detail about a field that the request's schema lacks. */
+export const UNKNOWN_FIELD = 'is not a known field';

@@ -6,13 +6,13 @@ const PORT = {
   min: 1,
   max: 65_535,
   placeholder: 'PORT',
-  added: { event: 'peer.ports_set', feature: 'announcedPorts' },
+  added: { event: 'peer.ports_set' },
 } as const;
 const LINES = {
   kind: 'list',
   default: [],
   placeholder: 'UPLINK,...',
-  added: { event: 'peer.uplinks_set', feature: 'uplinks' },
+  added: { event: 'peer.uplinks_set' },
 } as const;
 
 const TABLE = {
@@ -45,7 +45,7 @@ const TABLE = {
     placeholder: 'CIDR,...',
     title: 'Client Networks',
     help: "The site's client networks; '' for none. With keep_source, servers see the original addresses of these clients.",
-    added: { event: 'peer.client_networks_set', feature: 'keptSources' },
+    added: { event: 'peer.client_networks_set' },
   },
   api_access: {
     kind: 'choice',
@@ -63,7 +63,7 @@ const TABLE = {
     placeholder: 'MODE',
     title: 'Forward Rules',
     help: "Whether the forward rules of the peer's firewall decide on carried TCP, as they do on UDP ('apply', as on every new peer), or TCP skips them ('skip').",
-    added: { event: 'peer.forward_rules_set', feature: 'forwardRules' },
+    added: { event: 'peer.forward_rules_set' },
   },
   // These two have events and a fold of their own (roles/).
   role: {

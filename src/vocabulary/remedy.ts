@@ -42,9 +42,3 @@ export function leadText(one: Step): string {
 /** A whole remedy in one line, as the field `remedy` has it. */
 export const remedyText = (steps: readonly Step[]): string =>
   steps.map((one) => leadText(one) + (one.command === null ? '' : ` '${one.command}'.`)).join(' ');
-
-/** An agent before 1.9 reports only the text of a remedy. */
-export const stepsOf = (condition: {
-  readonly remedy: string;
-  readonly steps?: readonly Step[] | undefined;
-}): readonly Step[] => condition.steps ?? [step(condition.remedy)];

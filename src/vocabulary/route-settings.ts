@@ -49,21 +49,21 @@ const MATCH = {
   },
 } as const satisfies Record<string, Description>;
 
-/** One event sets one of these for many routes, and null unsets it. `unset`: the meaning of a route without it, also on older agents. */
+/** One event sets one of these for many routes, and null unsets it. `unset`: the meaning of a route without it. */
 const ADDED = {
   include_local: {
     kind: 'boolean',
     default: false,
     unset: true,
     help: "Also capture traffic to the entry's directly connected networks.",
-    added: { event: 'route.include_local_set', feature: 'localNetworks' },
+    added: { event: 'route.include_local_set' },
   },
   include_site: {
     kind: 'boolean',
     default: false,
     unset: true,
     help: "Also capture traffic to the entry's client networks behind other routers. --include-local implies it.",
-    added: { event: 'route.include_site_set', feature: 'localSites' },
+    added: { event: 'route.include_site_set' },
   },
 } as const satisfies Record<string, Description & Added>;
 

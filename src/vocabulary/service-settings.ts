@@ -4,7 +4,7 @@
  */
 import type { Cidr, PeerId } from './brand.ts';
 import { ADDED_ROUTE_SETTINGS } from './route-settings.ts';
-import { type Description as Common, changedIn, type Row, type ValueOf } from './setting.ts';
+import { type Description as Common, changedIn, type ValueOf } from './setting.ts';
 
 type Description = Common & {
   readonly flag: string;
@@ -13,11 +13,8 @@ type Description = Common & {
   readonly title: string;
   /** Shown in the FLAGS column of `services list` unless the setting has its default. */
   readonly letter?: string;
-  /** It is absent from views and answers while it has its default. The peers in the settings `actedOnBy` must support the feature. */
-  readonly added?: { readonly actedOnBy: readonly string[] };
+  /** A row with `added` is absent from views and answers while it has its default. */
 };
-
-const ENDS = ['source_peer_id', 'target_peer_id', 'fallback_peer_ids'] as const;
 
 /** By field of the events and the API, in the order of cluster.yaml. */
 const TABLE = {
@@ -55,11 +52,7 @@ const TABLE = {
     title: 'Fallbacks',
     letter: 'F',
     help: 'Fallback exits, in order of preference. They are used while the target peer is unreachable.',
-    added: {
-      event: 'service.fallbacks_set',
-      feature: 'fallbackExits',
-      actedOnBy: ['source_peer_id', 'fallback_peer_ids'],
-    },
+    added: { event: 'service.fallbacks_set' },
   },
   transport_type: {
     kind: 'choice',
@@ -88,7 +81,7 @@ const TABLE = {
     title: 'Keep Source',
     letter: 'K',
     help: "Let servers see each client's own address, for all protocols. The service then carries only traffic from the source peer's client networks.",
-    added: { event: 'service.keep_source_set', feature: 'keptSources', actedOnBy: ENDS },
+    added: { event: 'service.keep_source_set' },
   },
   requires_interface: {
     kind: 'boolean',
@@ -140,7 +133,7 @@ const TABLE = {
     title: 'Class',
     letter: 'C',
     help: "Share of a saturated link between two peers. The classes 'high', 'normal' and 'low' have the weights 100, 10 and 1.",
-    added: { event: 'service.class_set', feature: 'trafficClasses', actedOnBy: ENDS },
+    added: { event: 'service.class_set' },
   },
   use_standby: {
     kind: 'boolean',
@@ -150,7 +143,7 @@ const TABLE = {
     title: 'Use Standby',
     letter: 'N',
     help: "Standby uplinks carry the service unless this is off (--no-standby), which also sets on_failure to 'reject'. --standby turns it on again.",
-    added: { event: 'service.standby_use_set', feature: 'standbyUse', actedOnBy: ENDS },
+    added: { event: 'service.standby_use_set' },
   },
   on_failure: {
     kind: 'choice',
@@ -171,8 +164,7 @@ const TABLE = {
     title: 'Locked',
     letter: 'L',
     help: 'Let only full members change or delete the service and its routes.',
-    // Full members enforce it, whichever peers the service joins (src/commands/locks.ts).
-    added: { event: 'service.lock_set', feature: 'serviceLocks', actedOnBy: [] },
+    added: { event: 'service.lock_set' },
   },
 } as const satisfies Record<string, Description>;
 
@@ -243,17 +235,7 @@ export function mapPeers(setting: Description, value: unknown, replace: (peer: s
   return setting.kind === 'peers' ? peers : (peers[0] ?? value);
 }
 
-function without(rows: readonly Row[], values: object): object {
-  const rest: Record<string, unknown> = {};
-  for (const key in values)
-    if (!rows.some(({ field }) => field === key)) rest[key] = values[key as keyof object];
-  return rest;
-}
-
-export const routeWithoutAdded = (route: object): object => without(ADDED_ROUTE_SETTINGS, route);
-
-/** A service as an agent of v1.4 shows it: without the added settings, its own and its routes'. */
-export const withoutAdded = (service: { readonly routes: readonly object[] }): object => ({
-  ...without(ADDED_SETTINGS, service),
-  routes: service.routes.map(routeWithoutAdded),
-});
+export const routeWithoutAdded = (route: object): object =>
+  Object.fromEntries(
+    Object.entries(route).filter(([key]) => !ADDED_ROUTE_SETTINGS.some(({ field }) => field === key)),
+  );

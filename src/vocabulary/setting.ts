@@ -1,6 +1,3 @@
-/** A row in the tables of the settings of services, peers and routes. It is plain data, because every CLI command loads it. */
-import type { Feature } from './features.ts';
-
 type Kind =
   | { readonly kind: 'name' | 'peer' | 'address'; readonly default?: undefined }
   | { readonly kind: 'peers'; readonly default: readonly []; readonly max: number }
@@ -24,7 +21,7 @@ export type Description = Kind & {
   /** In cluster.yaml. */
   readonly required?: true;
   /** Required for every setting that v1.4.0 lacks. It gets its own event type, and stays out of the digest. */
-  readonly added?: { readonly event: string; readonly feature: Feature };
+  readonly added?: { readonly event: string };
 };
 
 export type Row<Field extends string = string> = Description & {

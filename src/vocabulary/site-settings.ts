@@ -31,7 +31,7 @@ const ADDED = {
     placeholder: 'CIDR,...',
     title: 'Local Networks',
     help: "Networks at the site that are not connected on purpose, such as a guest network; '' for none.",
-    added: { event: 'site.local_networks_set', feature: 'localOnlyNetworks' },
+    added: { event: 'site.local_networks_set' },
   },
 } as const satisfies Record<string, Description & Added>;
 

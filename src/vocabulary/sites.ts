@@ -60,7 +60,7 @@ export interface UsedNetwork {
   readonly owner: string;
   /**
    * Set if a full member can give a branch addresses in it. `route`: the hub only routes it. `summary`: the hub has declared it, and is
-   * not on it. A member before v1.11 does not say.
+   * not on it.
    */
   readonly kind?: 'route' | 'summary' | undefined;
 }

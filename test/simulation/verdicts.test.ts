@@ -9,7 +9,6 @@ import { openDatabase } from '../../events/log/schema.ts';
 import { peerIdOf } from '../../events/proof/peer-id.ts';
 import { exitUses, periodsOf, verdictsAt } from '../../projections/history/periods.ts';
 import { createProjections } from '../../projections/runner.ts';
-import { verdictIn } from '../../projections/verdict/older.ts';
 import { createDamper } from '../../src/agent/damper.ts';
 import { servicesNow } from '../../src/api/verdicts.ts';
 import { createFailover } from '../../src/desired-state/failover.ts';
@@ -275,20 +274,6 @@ for (const seed of seeds('14-15'))
         then.map(isTcpOnly),
         present.map(({ verdict }) => isTcpOnly(verdict)),
       );
-      for (const { service, status, paths, verdict } of present) {
-        const plane = (path = paths?.tcp) => (path ? { peer_id: path.exit, skipped: path.skipped } : null);
-        const tunnel = paths
-          ? { ...plane(paths.tunnel), ...(paths.tunnel.fault && { unreachable: paths.tunnel.fault }) }
-          : null;
-        const older = verdictIn(
-          { ...service, status, carried_by: plane(), tunnel, unreachable: paths?.tcp.fault ?? null },
-          true,
-        );
-        if (service.use_standby === false) continue;
-        // An older agent hides the failures of a stopped service.
-        if (paths) expect("an older agent's answer", ms, essence(older), essence(verdict));
-        else expect("an older agent's answer", ms, older.cause, verdict.faults.at(-1)?.cause);
-      }
       moments.push({ ms, then });
       await clock.advance(1);
     }

@@ -17,7 +17,7 @@ import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
 import { hasEndsOf, type Link, linkDefaults, linkRoute, linksOf, overlapsOf } from './spec.ts';
-import { planContext, viewsOf, withSites } from './staged.ts';
+import { viewsOf, withSites } from './staged.ts';
 
 /** Gives the agent's refusal a place in the file. A remedy with flags does not apply there. */
 function attempt<Result>(at: Range, refuse: Refuse, decide: () => Result): Result | undefined {
@@ -126,7 +126,7 @@ function checkGateways(
   const site = views.sites().get(name.value) as SiteView;
   // An export has a site that has lost its gateway.
   if (value.length > 0 && value.every((one) => names.includes(one)))
-    attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks, planContext()));
+    attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks));
   return distinct;
 }
 

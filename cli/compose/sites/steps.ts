@@ -1,5 +1,3 @@
-/** The steps that change sites, in an order that the agent accepts. Pure. */
-import { ADDED_SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
 import type { BranchReach } from '../../../src/vocabulary/sites.ts';
 import type { SiteSpec } from '../spec.ts';
 import { LAYOUT_FIELDS, type SiteChange, type SitePlan } from './plan.ts';
@@ -20,12 +18,6 @@ export type SiteStep =
 const isLayout = ({ field }: SiteChange['fields'][number]): boolean =>
   LAYOUT_FIELDS.some((one) => one === field);
 
-/** An older agent refuses an added setting, even at its default. */
-function written(site: SiteSpec, fields: SiteChange['fields']): SiteSpec {
-  const same = ADDED_SITE_SETTINGS.filter(({ field }) => !fields.some((one) => one.field === field));
-  return { ...site, ...Object.fromEntries(same.map(({ field }) => [field, undefined])) };
-}
-
 const takesFrom = ({ after }: SiteChange, { before }: SiteChange): boolean =>
   after?.name === before?.name || Boolean(after?.gateways.some((one) => before?.gateways.includes(one)));
 
@@ -36,25 +28,24 @@ function inTurn(changes: readonly SiteChange[]): readonly SiteChange[] {
 }
 
 export function siteSteps(plan: SitePlan | undefined): readonly SiteStep[] {
-  const { changes = [], before = [], after = [] } = plan ?? {};
+  const { changes = [], after = [] } = plan ?? {};
   const steps: SiteStep[] = [];
-  const [was, layout] = [layoutOf(before), layoutOf(after)];
+  const layout = layoutOf(after);
   const hub = changes.find(({ after, fields }) => after?.hub && fields.some(isLayout))?.after;
   const former = changes.find(({ before, after }) => before?.hub && !after?.hub);
   // The agent does not delete the hub of connected sites.
   if (former && !(hub && former.after)) steps.push({ kind: 'connect sites', hub: null });
   for (const { before, after } of changes)
     if (before && !after) steps.push({ kind: 'delete site', site: before.name, id: before.id });
-  for (const { before, after, fields } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
-    if (after) steps.push({ kind: 'write site', site: written(after, fields), id: before?.id });
+  for (const { before, after } of inTurn(changes.filter(({ fields }) => !fields.every(isLayout))))
+    if (after) steps.push({ kind: 'write site', site: after, id: before?.id });
   if (layout && changes.some(({ fields }) => fields.some(isLayout)))
     steps.push({
       kind: 'connect sites',
       hub: layout.hub_id,
       branches_reach: layout.branches_reach,
-      // An older agent refuses these fields.
-      ...((layout.standby_hub_id ?? was?.standby_hub_id) && { standby_hub: layout.standby_hub_id ?? null }),
-      ...((layout.links ?? was?.links) && { links: layout.links ?? [] }),
+      standby_hub: layout.standby_hub_id ?? null,
+      links: layout.links ?? [],
     });
   return steps;
 }

@@ -1,25 +1,22 @@
-/** The schemas of answers, loosened so that the answers of older and newer agents fit. */
+/** Checks the answers of other members against the API's schemas. */
 import type { TSchema } from 'typebox';
 import { Compile, type Validator } from 'typebox/compile';
 
 /**
- * `strict`, for a limited member: every required field is there, with a known word and a real time. Such a member runs 1.7 or later,
- * so a field that was added since is optional in its schema. Otherwise only the types of the present fields are checked, because an
- * agent since 1.4 may answer. Both allow unknown fields.
+ * Every required field must be there, and unknown fields may be. `strict`, for a limited member, also demands known words and real
+ * times. Full members are upgraded first, so their answers may have the words of a later release.
  */
 function loosened(schema: object, strict: boolean): object {
   const all: Readonly<Record<string, unknown>> = { ...schema };
   const inner = (one: unknown): object => loosened(Object(one), strict);
-  const { type, properties, patternProperties, items, anyOf, allOf } = all;
+  const { properties, patternProperties, items, anyOf, allOf } = all;
   const each = (fields: unknown) =>
     Object.fromEntries(Object.entries(Object(fields)).map(([name, field]) => [name, inner(field)]));
-  const kept = ['type', ...(strict ? ['const', 'enum', 'format', 'required'] : [])].filter(
+  const kept = ['type', 'required', ...(strict ? ['const', 'enum', 'format'] : [])].filter(
     (key) => key in all,
   );
   return {
     ...Object.fromEntries(kept.map((key) => [key, all[key]])),
-    // An older agent may have a fraction where a newer one rounds.
-    ...(type === 'integer' && { type: 'number' }),
     ...(properties !== undefined && { properties: each(properties) }),
     ...(patternProperties !== undefined && { patternProperties: each(patternProperties) }),
     ...(items !== undefined && !Array.isArray(items) && { items: inner(items) }),

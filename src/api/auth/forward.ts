@@ -2,14 +2,12 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Dispatcher, errors, request as send } from 'undici';
 import { isLimited } from '../../../projections/roles.ts';
 import type { PeerView } from '../../../projections/views.ts';
-import { requireFeature } from '../../commands/features.ts';
 import type { Way } from '../../gossip/contract.ts';
 import { networkOf } from '../../identity/network.ts';
 import { ArcticError, FORWARDING_POINTER } from '../../vocabulary/errors.ts';
 import { secured } from '../../vocabulary/net/endpoint.ts';
 import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
-import { givenReason } from '../http/preconditions.ts';
 import { PROXY_HEADERS } from '../http/proxy.ts';
 import { BodyBuffer } from '../limits/body-buffer.ts';
 import type { Holding } from '../limits/held-bytes.ts';
@@ -80,11 +78,6 @@ export async function forwardTo(
   address: string,
   { proof = proofFor(context, peer, request), answered }: Forwarding = {},
 ): Promise<FastifyReply> {
-  const isChange =
-    !['GET', 'HEAD'].includes(request.method) &&
-    !operationOf(request.method, request.routeOptions.url ?? '')?.transient;
-  // An older member would make the change and drop its reason.
-  if (isChange && givenReason(request) !== undefined) requireFeature([peer], 'reasons');
   // Whether a recovery token or a client's secret is right only the other member can tell.
   const holding =
     request.caller.kind === 'anonymous'

@@ -1,6 +1,6 @@
 /**
  * The hop of a limited member's request is its only credential, and covers neither the body nor the headers that change the meaning.
- * From 1.8 on the member signs those in `X-Arctic-Site-Proof: <SHA-256 of the body> <signature>`, which an older agent ignores.
+ * The member signs those in `X-Arctic-Site-Proof: <SHA-256 of the body> <signature>`.
  */
 
 import { hash } from 'node:crypto';

@@ -10,15 +10,13 @@ import { limitedRefusal } from '../../commands/gate.ts';
 import { requirePeer } from '../../commands/peers.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { parseClientId } from '../../vocabulary/ids.ts';
 import type { ApiContext, Caller } from '../context.ts';
-import { givenReason } from '../http/preconditions.ts';
 import { createRateLimit } from '../limits/rate-limit.ts';
 import type { Access } from '../schemas/operation.ts';
 import { forwardTo } from './forward.ts';
 import type { SignedHop } from './hop.ts';
-import { CLIENT_HEADER, digestOfBody, PROOF_HEADER, readProof } from './site-proof.ts';
+import { CLIENT_HEADER, digestOfBody, readProof } from './site-proof.ts';
 import { createUsedHops } from './used-hops.ts';
 
 /** Of the answer: the number of the full member's last event. */
@@ -40,16 +38,12 @@ const unsigned = (why: string) =>
     `the request from a limited member was refused, because it ${why}. Nothing was changed. Send the request again.`,
   );
 
-/** The oldest that answers, so that two requests do not race. A reason needs one that stores it. */
-function decidingMember({ views, peerSide, identity }: ApiContext, request: FastifyRequest): PeerView {
+/** The oldest that answers, so that two requests do not race. */
+function decidingMember({ views, peerSide, identity }: ApiContext): PeerView {
   const all = fullMembers(views).map((peer) => ({ peer, seen: peerSide.observed(peer.id) }));
-  const newer = all.filter(
-    ({ peer, seen }) => seen.state !== 'unreachable' && supports(peer.agent_version, 'reasons'),
-  );
-  const candidates = newer.length > 0 && givenReason(request) !== undefined ? newer : all;
   const chosen =
-    candidates.find(({ seen }) => seen.state === 'active' && seen.reached_by !== 'member') ??
-    candidates.find(({ seen }) => seen.state !== 'unreachable');
+    all.find(({ seen }) => seen.state === 'active' && seen.reached_by !== 'member') ??
+    all.find(({ seen }) => seen.state !== 'unreachable');
   if (chosen !== undefined) return chosen.peer;
   throw new ArcticError(
     'UNAVAILABLE',
@@ -63,7 +57,7 @@ export function askFullMember(
   context: ApiContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  peer = decidingMember(context, request),
+  peer = decidingMember(context),
 ): Promise<FastifyReply> {
   const { clientId, address } = request.caller;
   return forwardTo(context, peer, request, reply, address, {
@@ -100,13 +94,10 @@ export function createSiteDesk({ views, clock, log }: ApiContext) {
     const site = hop.from;
     if (access.forSites === undefined)
       throw limitedRefusal(views, site, 'may send other members only requests about services');
-    const { name, public_key, agent_version } = requirePeer(views, site);
-    // Only the site itself can state an older version. That gains it nothing, because it may sign any body.
-    if (supports(agent_version, 'siteProofs') || request.headers[PROOF_HEADER] !== undefined) {
-      const signed = readProof(public_key, request.headers);
-      if (signed === undefined) throw unsigned('lacks the signature of its body and headers');
-      bodies.set(request, { signed, received: digestOfBody('') });
-    }
+    const { name, public_key } = requirePeer(views, site);
+    const signed = readProof(public_key, request.headers);
+    if (signed === undefined) throw unsigned('lacks the signature of its body and headers');
+    bodies.set(request, { signed, received: digestOfBody('') });
     const isChange = access.forSites === 'change';
     if (hops.has(hop, isChange)) throw unsigned('was already received, and cannot be replayed');
     if (requests.take(site) > 0)

@@ -3,7 +3,6 @@
 import { addressesOf } from '../../../projections/desired/route-table.ts';
 import { type Lookup, lookUpRoute } from '../../../projections/lookup.ts';
 import type { Cidr, PeerId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { familyOf } from '../../vocabulary/net/cidr.ts';
 import { protocolNumber } from '../../vocabulary/net/route-choice.ts';
 import type { ApiContext } from '../context.ts';
@@ -36,7 +35,7 @@ export function* chainOf(context: ApiContext, traffic: Traffic, { winner }: Look
   if (winner === undefined) return { onward, next: null };
   const path = servicesNow(context)(winner.service).paths?.tcp;
   const exit = path && !path.fault ? views.peers.get(path.exit) : undefined;
-  if (exit === undefined || !supports(exit.agent_version, 'chains')) return { onward, next: null };
+  if (exit === undefined) return { onward, next: null };
   const hasRoute =
     views.services.list().some(({ source_peer_id }) => source_peer_id === exit.id) &&
     (yield* lookUpRoute(views, exit.id, traffic)).winner !== undefined;

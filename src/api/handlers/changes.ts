@@ -7,7 +7,6 @@ import { inSlices, mapping } from '../../scheduling/slices.ts';
 import type { PeerId, Position, ServiceId } from '../../vocabulary/brand.ts';
 import { type ApiContext, type App, readingCommand } from '../context.ts';
 import { type Change as ChangeSchema, ChangesBody } from '../schemas/changes.ts';
-import { refuseLostChoices, refuseLostSites } from './older-compose.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
 export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
@@ -17,8 +16,6 @@ export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
       const named = (change: Change): Change =>
         'number' in change && at.fence !== undefined ? asListed(log, now, at.fence, change) : change;
       const changes = yield* mapping(request.body.changes, (one) => named(changeOf(one)));
-      yield* refuseLostChoices(log, request.headers['user-agent'], changes);
-      refuseLostSites(log, request.headers['user-agent']);
       return yield* decideChanges(now, changes, at, request.body.keep_services);
     });
     // From the events, so that a request that is sent again gets the same answer.

@@ -28,12 +28,6 @@ function networksIn({ query }: FastifyRequest) {
   ]);
 }
 
-/** An older agent answers a dry run with a bare 404, so a missing resource has a detail. */
-const detailed = (error: unknown): unknown =>
-  error instanceof ArcticError && error.code === 'NOT_FOUND' && error.details.length === 0
-    ? new ArcticError(error.code, error.message, [{ pointer: '', message: error.message }])
-    : error;
-
 export function dryRunRoute(route: RouteOptions, context: ApiContext): RouteOptions {
   const { method, url, schema, handler, preValidation } = route;
   const query = Type.IsObject(schema?.querystring) ? schema.querystring.properties : {};
@@ -49,7 +43,7 @@ export function dryRunRoute(route: RouteOptions, context: ApiContext): RouteOpti
       try {
         await handler.call(request.server, request, reply);
       } catch (error) {
-        if (!(error instanceof DryRun)) throw detailed(error);
+        if (!(error instanceof DryRun)) throw error;
         // A limited member has the names in its own log.
         const seesPeers = caller.site !== undefined || covers(caller.scopes, 'peers.read');
         const shown = seesPeers ? (state: DryRun['before']) => state : withoutPeerNames;

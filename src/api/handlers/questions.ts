@@ -118,7 +118,7 @@ const OutlineQuery = Type.Object(
     ),
     network: Network,
     actor: Type.Optional(
-      text('Only the changes that this credential has made, or that were made on this peer. Since 1.11.'),
+      text('Only the changes that this credential has made, or that were made on this peer.'),
     ),
   },
   strict,

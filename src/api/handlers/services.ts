@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
@@ -14,9 +13,7 @@ import {
 } from '../../commands/services.ts';
 import type { ServiceId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
-import { addedValues, routeWithoutAdded, withoutAdded } from '../../vocabulary/service-settings.ts';
 import { type ApiContext, type App, commandOf, emptyBody, etag } from '../context.ts';
-import { lazyList } from '../http/json.ts';
 import { PagingQuery, pageOf } from '../http/paging.ts';
 import { partsTag } from '../http/preconditions.ts';
 import { pathPrefix } from '../http/proxy.ts';
@@ -51,31 +48,13 @@ const ListQuery = Type.Object(
 /** The result shows services in the form that the request asks for. */
 function presenter(
   context: ApiContext,
-  { headers, query }: Pick<FastifyRequest, 'headers'> & { readonly query: Type.Static<typeof ShowQuery> },
+  { query }: { readonly query: Type.Static<typeof ShowQuery> },
 ): (service: ServiceView) => object {
   const tunnels = context.tunnels.stats().peers;
   const nowOf = servicesNow(context);
-  const minor = Number(/^arctic-cli\/v1\.(\d+)\./.exec(headers['user-agent'] ?? '')?.[1]);
   return (service) => {
     const routes = query.routes === false ? [] : context.views.routes.ofService(service.id);
-    const { deviations, verdict, locked, keep_source, traffic_class, use_standby, ...released } =
-      serviceResource(context, service, tunnels, routes, nowOf);
-    // An older `compose apply` would take the fields that it does not know for a difference between hosts, and wait.
-    const resource = {
-      ...released,
-      ...(deviations && !(minor < 7) && { deviations }),
-      ...(!(minor < 8) && { verdict }),
-      ...(locked && !(minor < 8) && { locked }),
-      ...(!(minor < 9) && addedValues({ keep_source, traffic_class, use_standby })),
-    };
-    if (!(minor < 10)) return resource;
-    return {
-      ...(minor === 4 ? withoutAdded({ ...resource, routes: [] }) : resource),
-      routes: lazyList(routes, (route) => {
-        const { include_site: _, ...known } = routeResource(context.views, route);
-        return minor === 4 ? routeWithoutAdded(known) : known;
-      }),
-    };
+    return serviceResource(context, service, tunnels, routes, nowOf);
   };
 }
 

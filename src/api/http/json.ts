@@ -96,13 +96,9 @@ export async function serialise(
   _request: FastifyRequest,
   reply: FastifyReply,
   answer: unknown,
-  reword = (json: string): string => json,
 ): Promise<string | LargeBody> {
-  function* pieces() {
-    for (const piece of piecesOf(answer)) yield reword(piece);
-  }
   reply.serializer((body) => body);
   return sizeOf(answer) > PIECE
-    ? inSlices(largeBody(pieces()), clientGone(reply))
-    : reword(JSON.stringify(answer));
+    ? inSlices(largeBody(piecesOf(answer)), clientGone(reply))
+    : JSON.stringify(answer);
 }

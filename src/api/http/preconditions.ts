@@ -39,7 +39,7 @@ export function* idempotencyOf(
   return {
     idempotencyKey: prefix + content.digest('hex'),
     formerKey: hash(JSON.stringify([...target, body, key])),
-    // The IETF draft quotes the key and forbids its reuse. Clients of v1.4.0 may reuse their bare keys.
+    // The IETF draft quotes the key and forbids its reuse. A bare key may be reused.
     exclusivePrefix: /^".+"$/.test(key) ? prefix : undefined,
   };
 }

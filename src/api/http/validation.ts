@@ -4,7 +4,7 @@ import { Compile, type Validator } from 'typebox/compile';
 import type { TLocalizedValidationError } from 'typebox/error';
 import { Settings } from 'typebox/system';
 import { Errors } from 'typebox/value';
-import { ArcticError, type ErrorDetail, schemaFaultText } from '../../vocabulary/errors.ts';
+import { ArcticError, type ErrorDetail, schemaFaultText, UNKNOWN_FIELD } from '../../vocabulary/errors.ts';
 
 const MAX_DETAILS = 20;
 /** TypeBox stops at 8 errors by default, and one fault in a union costs several for each branch. */
@@ -125,7 +125,7 @@ function detailsOf(errors: readonly TLocalizedValidationError[], prefix: string)
       case 'additionalProperties':
         break;
       case 'boolean':
-        at(error.instancePath).messages.add('is not a known field');
+        at(error.instancePath).messages.add(UNKNOWN_FIELD);
         break;
       case 'required':
         for (const name of error.params.requiredProperties) {

@@ -45,7 +45,7 @@ export const REQUEST_HEADERS: Readonly<Record<string, RequestHeader>> = {
   },
   'X-Arctic-Reason': {
     description:
-      'The reason for the change, which is signed along with the change: up to 500 characters of percent-encoded UTF-8. Agents before 1.8 ignore it.',
+      'The reason for the change, which is signed along with the change: up to 500 characters of percent-encoded UTF-8.',
     example: 'CHG-4711%20new%20printer%20network',
     takenBy: changes,
   },

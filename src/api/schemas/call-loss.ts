@@ -12,7 +12,7 @@ const CallLoss = Nullable(
     },
     strict,
   ),
-  { description: 'Null with too few packets, on a local path, or with a peer before 1.8.' },
+  { description: 'Null with too few packets, or on a local path.' },
 );
 
 export const CallLosses = Type.Object(

@@ -18,7 +18,7 @@ export const Change = Type.Union([
     connects_sites: Type.Optional(
       Type.Boolean({
         description:
-          'Marks it as the service between a branch and the hub, although its routes are narrower. Since 1.11.',
+          'Marks it as the service between a branch and the hub, although its routes are narrower.',
       }),
     ),
   }),

@@ -8,9 +8,9 @@ import {
 } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
 import { DroppedChange } from '../../../events/catalogue/rewind.ts';
+import { About } from '../../vocabulary/about.ts';
 import { RIGHTS } from '../../vocabulary/remedy.ts';
 import { Nullable, strict, Time } from './fields.ts';
-import { ConditionAbout } from './incidents.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { Resumption } from './traffic.ts';
 
@@ -35,17 +35,13 @@ const PeerStatus = Type.Object(
     ...Peer.properties,
     ...OverUplinks,
     membership: Type.String(),
-    unrelated: Type.Optional(
-      Type.Boolean({
-        description:
-          'True for a branch that shares no service with the queried agent. The agent does not record its outages. Since 1.8.',
-      }),
-    ),
-    reason_code: Type.Optional(
-      Nullable(Type.String(), {
-        description: 'The stable code of `reason`, such as `timeout` or `stopped`. Since 1.8.',
-      }),
-    ),
+    unrelated: Type.Boolean({
+      description:
+        'True for a branch that shares no service with the queried agent. The agent does not record its outages.',
+    }),
+    reason_code: Nullable(Type.String(), {
+      description: 'The stable code of `reason`, such as `timeout` or `stopped`.',
+    }),
     lag: Type.Integer({
       minimum: 0,
       description: 'Events that the peer lacked at its last report.',
@@ -102,10 +98,10 @@ const HealthCondition = Type.Object(
     severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),
     area: Type.String(),
     subject: Nullable(Type.String()),
-    about: ConditionAbout,
+    about: Nullable(About, { description: 'Null unless the subject is a peer, a service or a site.' }),
     text: Type.String({ description: 'The problem.' }),
     remedy: Type.String({ description: 'All steps of the fix as one string.' }),
-    steps: Type.Optional(Type.Array(RemedyStep, { description: 'Since 1.9.' })),
+    steps: Type.Array(RemedyStep),
   },
   strict,
 );
@@ -128,13 +124,12 @@ export const ClusterStatus = Type.Object(
     lock: Nullable(Lock),
     joining_through: Type.Optional(
       Type.String({
-        description:
-          'Present while this host is joining: the id of the member whose log it waits for. Since 1.11.',
+        description: 'Present while this host is joining: the id of the member whose log it waits for.',
       }),
     ),
     conditions: Type.Array(HealthCondition, { description: 'Active health conditions, most severe first.' }),
     peers: Type.Array(PeerStatus),
-    resumption: Type.Optional(Resumption),
+    resumption: Resumption,
   },
   strict,
 );
@@ -190,17 +185,14 @@ export const RewindPlan = Type.Object(
 );
 export const Rewound = Type.Object(
   {
-    ...Type.Partial(RewindPlan).properties,
-    from_seq: RewindPlan.properties.from_seq,
+    ...RewindPlan.properties,
     aside: Type.Union([Type.String(), Type.Null()], {
       description: 'The directory in which the current log is saved. Null if this host drops nothing.',
     }),
     dropped: Type.Array(Type.String(), {
       description: 'Descriptions of the first 100 events that this host drops.',
     }),
-    unlisted: Type.Optional(
-      Type.Integer({ minimum: 0, description: 'The number of further dropped events.' }),
-    ),
+    unlisted: Type.Integer({ minimum: 0, description: 'The number of further dropped events.' }),
   },
   strict,
 );

@@ -9,7 +9,7 @@ export const BeganBy = Type.Optional(
 );
 
 export const ConditionAbout = Type.Optional(
-  Nullable(About, { description: 'Null unless the subject is a peer, a service or a site. Since 1.11.' }),
+  Nullable(About, { description: 'Null unless the subject is a peer, a service or a site.' }),
 );
 
 const part = {

@@ -39,9 +39,7 @@ export const Invitation = Type.Object(
         description: 'The host becomes a gateway of this site, or with true of a new one.',
       }),
     ),
-    replaces: Type.Optional(
-      Nullable(PeerIdField, { description: 'The peer that the invited host replaces. Since 1.8.' }),
-    ),
+    replaces: Nullable(PeerIdField, { description: 'The peer that the invited host replaces.' }),
     used_by: Nullable(PeerIdField),
     created_at: Time,
     expires_at: Time,

@@ -173,7 +173,7 @@ export const TrafficByClient = Type.Object(
       ),
     ),
     all_protocols: Type.Boolean({
-      description: 'False: the agent is older than 1.7, and its rates count only TCP.',
+      description: 'Always true.',
     }),
     clients: Type.Array(
       Type.Object({ ...ClientRate.properties, service: Type.String(), entry: Type.String() }, strict),

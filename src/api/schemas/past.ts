@@ -62,7 +62,7 @@ export const Outline = Type.Object(
             description: 'The services of the period. Each plan lasts until the next one.',
           },
         ),
-        sites: Type.Optional(Type.Array(Site, { description: 'The present sites. Since 1.11.' })),
+        sites: Type.Optional(Type.Array(Site, { description: 'The present sites.' })),
       },
       strict,
     ),

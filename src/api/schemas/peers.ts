@@ -138,7 +138,7 @@ const Described = Type.Object(
     key_exchange: Type.Optional(
       Type.String({
         description:
-          "The key exchange of the peer's session with the queried agent: `X25519+ML-KEM-768`, or `X25519` with an agent before 1.8. Absent without a session.",
+          "The key exchange of the peer's session with the queried agent: `X25519+ML-KEM-768`. Absent without a session.",
       }),
     ),
     reached_through: Type.Array(PeerIdField, {
@@ -147,7 +147,6 @@ const Described = Type.Object(
   },
   strict,
 );
-/** A setting without a schema above is optional, because older agents lack it. */
 export const Peer = Type.Object({ ...Described.properties, ...Settings, ...Described.properties }, strict);
 export const OverUplinks = {
   uplink_states: Type.Optional(
@@ -252,7 +251,7 @@ export const AddPeerBody = Type.Object(
 export const MergePreview = Type.Object(
   {
     brings: Nullable(Type.Array(Type.Object(InventoryItem.properties, strict)), {
-      description: 'Null: the other agent is older than v1.6.0 and cannot list its cluster.',
+      description: 'Null: the other agent has not listed its cluster.',
     }),
     digest: Nullable(Type.String()),
   },

@@ -192,11 +192,9 @@ export const Which = Type.Object(
     period: Nullable(Period, {
       description: 'With `at`: set if the service of the route was not carried then.',
     }),
-    verdict: Type.Optional(
-      Type.With(Verdict, {
-        description: 'The verdict for this traffic at the end of `at`, or now if `at` is not set.',
-      }),
-    ),
+    verdict: Type.With(Verdict, {
+      description: 'The verdict for this traffic at the end of `at`, or now if `at` is not set.',
+    }),
     now: Routing,
     service: Nullable(ServiceBrief, { description: 'The service that matches the traffic now.' }),
     local: Nullable(
@@ -295,19 +293,17 @@ export const Problems = Type.Object(
       },
     ),
     periods: Type.Array(Period, { description: 'The periods in which services were not carried.' }),
-    downtimes: Type.Optional(
-      Type.Array(
-        Type.Object(
-          {
-            ...Type.Pick(Period, ['cause', 'from', 'until']).properties,
-            is_host_reset: Type.Optional(Type.Literal(true)),
-          },
-          strict,
-        ),
+    downtimes: Type.Array(
+      Type.Object(
         {
-          description: 'The times without a working agent, or without a reliable record.',
+          ...Type.Pick(Period, ['cause', 'from', 'until']).properties,
+          is_host_reset: Type.Optional(Type.Literal(true)),
         },
+        strict,
       ),
+      {
+        description: 'The times without a working agent, or without a reliable record.',
+      },
     ),
     services: Type.Optional(
       Type.Array(Type.Object({ name: Type.String(), peers: Type.Array(Type.String()) }, strict), {

@@ -90,7 +90,7 @@ export const Service = Type.Object(
           'Traffic that the queried host currently sees not being carried, most severe first. Absent if there is none.',
       }),
     ),
-    verdict: Type.Optional(Verdict),
+    verdict: Verdict,
   },
   strict,
 );

@@ -102,25 +102,23 @@ export const Sites = Type.Object(
         },
       ),
     ),
-    blocked_networks: Type.Optional(
-      Type.Array(
-        Type.Object(
-          {
-            cidr: CidrText,
-            site_id: SiteIdField,
-            site: Type.String({ description: 'The site that it has left, which may be deleted.' }),
-            packets: Nullable(Type.Integer({ minimum: 0 }), {
-              description:
-                'Blocked on this host since its agent started. Null if this host does not block the network.',
-            }),
-          },
-          strict,
-        ),
+    blocked_networks: Type.Array(
+      Type.Object(
         {
-          description:
-            "The networks that have left a site, or whose site was disconnected. The other sites' gateways keep them off the default route. Since 1.11.",
+          cidr: CidrText,
+          site_id: SiteIdField,
+          site: Type.String({ description: 'The site that it has left, which may be deleted.' }),
+          packets: Nullable(Type.Integer({ minimum: 0 }), {
+            description:
+              'Blocked on this host since its agent started. Null if this host does not block the network.',
+          }),
         },
+        strict,
       ),
+      {
+        description:
+          "The networks that have left a site, or whose site was disconnected. The other sites' gateways keep them off the default route.",
+      },
     ),
   },
   strict,
@@ -155,12 +153,11 @@ export const UpdateSiteBody = Type.Object(
     ...settingFields<ListEdits>(LIST_EDITS),
     rename_parts: Type.Optional(
       Type.Boolean({
-        description:
-          "With `name`: also rename the site's gateways and services that were named after it. Since 1.11.",
+        description: "With `name`: also rename the site's gateways and services that were named after it.",
       }),
     ),
     take_networks: Type.Optional(
-      Type.With(Networks, { description: 'Networks that move here from other sites. Since 1.11.' }),
+      Type.With(Networks, { description: 'Networks that move here from other sites.' }),
     ),
   },
   { ...strict, minProperties: 1 },
@@ -177,12 +174,11 @@ export const ConnectSitesBody = Type.Object(
     branches_reach: Type.Optional(BranchReachField),
     standby_hub: Type.Optional(
       Nullable(SiteName, {
-        description:
-          'Passes on the traffic of the sites that cannot reach the hub. Null removes it. Since 1.11.',
+        description: 'Passes on the traffic of the sites that cannot reach the hub. Null removes it.',
       }),
     ),
     links: Type.Optional(
-      Type.Array(TwoBranches, { maxItems: 1_000, description: 'Replaces all direct links. Since 1.11.' }),
+      Type.Array(TwoBranches, { maxItems: 1_000, description: 'Replaces all direct links.' }),
     ),
     adopt: Type.Optional(
       Type.Boolean({

@@ -70,7 +70,7 @@ const SiteMap = Type.Object(
       Type.Array(AccessRule, { description: 'Those that concern the site in the query.' }),
     ),
   },
-  { ...strict, description: 'Set while the sites are connected, with the scope `peers.read`. Since 1.11.' },
+  { ...strict, description: 'Set while the sites are connected, with the scope `peers.read`.' },
 );
 
 export const TimelineState = Type.Object(
@@ -102,8 +102,8 @@ export const TimelineState = Type.Object(
           name: Type.String(),
           source_peer_id: PeerIdField,
           target_peer_id: PeerIdField,
-          fallback_peer_ids: Type.Optional(Type.Array(PeerIdField)),
-          on_failure: Type.Optional(Type.Enum(['direct', 'reject'])),
+          fallback_peer_ids: Type.Array(PeerIdField),
+          on_failure: Type.Enum(['direct', 'reject']),
           settings: Type.Array(Type.Object({ label: Type.String(), text: Type.String() }, strict)),
           route_count: Count,
           routes: Type.Array(Type.Object({ id, priority, source_cidr, dest_cidr, ...ChoiceFields }, strict), {
@@ -179,9 +179,7 @@ export const TimelineObservations = Type.Object(
               description: 'Set for a peer that has uplinks. Past values come from the recorded conditions.',
             }),
           ),
-          round_trip_ms: Type.Optional(
-            Type.Number({ description: 'Of a service, for the present. Since 1.11.' }),
-          ),
+          round_trip_ms: Type.Optional(Type.Number({ description: 'Of a service, for the present.' })),
           bits_per_second: Nullable(Type.Number({ description: 'Both directions; null without a sample.' })),
         },
         strict,

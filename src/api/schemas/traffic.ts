@@ -28,8 +28,7 @@ export const Pace = Type.Object(
   {
     mbps: Type.Number({ minimum: 0, description: 'Payload of all protocols in the last 2 s.' }),
     limited_by: Type.Enum(LIMITS, {
-      description:
-        '`unknown`: the bottleneck cannot always be determined on a local path, or with a peer before 1.6.',
+      description: '`unknown`: the bottleneck cannot always be determined on a local path.',
     }),
   },
   strict,
@@ -77,8 +76,7 @@ export const LineNow = Type.Object(
   { out: Nullable(LineFigures), in: Nullable(LineFigures) },
   {
     ...strict,
-    description:
-      'Measurements of the link from the queried host to the peer (`out`) and back (`in`). A peer before 1.6 reports no `in`.',
+    description: 'Measurements of the link from the queried host to the peer (`out`) and back (`in`).',
   },
 );
 
@@ -121,9 +119,9 @@ export const SidesTraffic = Type.Object(
     mean_open_ms: Nullable(
       Type.Number({ description: 'Time to connect to the destination. Null before the first connection.' }),
     ),
-    waiting: Type.Optional(Waiting),
-    resumed: Type.Optional(Resumed),
-    not_resumed: Type.Optional(NotResumed),
+    waiting: Waiting,
+    resumed: Resumed,
+    not_resumed: NotResumed,
     throughput: Type.Optional(Throughput),
     first_client: Type.Optional(
       Nullable(
@@ -186,14 +184,12 @@ export const TunnelNow = Type.Object(
 export const Traffic = Type.Object(
   {
     at: Time,
-    implementation: Type.Union([Type.Literal('native'), Type.Literal('typescript')], {
-      description: 'Always `native`; only agents before 1.5.0 can return `typescript`.',
-    }),
+    implementation: Type.Literal('native'),
     services: Type.Array(SidesTraffic),
     links: Type.Array(LinksTraffic),
     tunnels: Type.Array(TunnelNow),
-    resumption: Type.Optional(Resumption),
-    lines: Type.Optional(Type.Array(Type.Object({ peer_id: Type.String(), ...LineNow.properties }, strict))),
+    resumption: Resumption,
+    lines: Type.Array(Type.Object({ peer_id: Type.String(), ...LineNow.properties }, strict)),
   },
   strict,
 );
@@ -218,23 +214,18 @@ export const FlowNow = Type.Object(
     reused: Type.Boolean({ description: 'True if the connection reused an existing carrier connection.' }),
     limiter_waits: Count,
     limiter_wait_ms: Milliseconds,
-    waiting_ms: Type.Optional(
-      Nullable(
-        Type.Number({
-          minimum: 0,
-          description:
-            'Time since the connection lost its carrier connection. Null unless it is waiting to resume.',
-        }),
-      ),
-    ),
-    resumed: Type.Optional(Resumed),
-    resumable: Type.Optional(
-      Type.Boolean({
+    waiting_ms: Nullable(
+      Type.Number({
+        minimum: 0,
         description:
-          'True if this host expects the connection to resume after losing its carrier connection.',
+          'Time since the connection lost its carrier connection. Null unless it is waiting to resume.',
       }),
     ),
-    retained_bytes: Type.Optional(Count),
+    resumed: Resumed,
+    resumable: Type.Boolean({
+      description: 'True if this host expects the connection to resume after losing its carrier connection.',
+    }),
+    retained_bytes: Count,
     path: Nullable(
       Type.Object(
         {

@@ -11,10 +11,10 @@ import { UPLINK_STATES, uplinkSubject } from '../../health/conditions/uplinks.ts
 import type { UplinkHealth } from '../../paths/contract.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, Position } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { uplinksOf } from '../../vocabulary/net/uplinks.ts';
 import { isAgentEnd } from '../../vocabulary/problems.ts';
 import { CAUSES } from '../../vocabulary/time/period.ts';
+import { isOlder } from '../../vocabulary/version.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineObservations } from '../schemas/timeline.ts';
 
@@ -111,7 +111,7 @@ export function* sitesThen(
     yield* eachEpisode(log, { entity: log.origin, since: instant, until: instant }, (one) => {
       if (one.code in UPLINK_STATES) conditions.push(one);
     });
-  const knowsUplinks = run?.type !== 'agent.started' || supports(run.data.version, 'uplinks');
+  const knowsUplinks = run?.type !== 'agent.started' || !isOlder(run.data.version, '1.7.0');
   const isProbed = (id: PeerId): boolean => knowsUplinks && served.has(id) && contacts.get(id) === UP;
   return members.map((peer) => {
     const isLocal = peer.id === log.origin;

@@ -60,7 +60,7 @@ const SamplesQuery = Type.Object(
   {
     id: Type.Optional(
       Type.Union([ServiceIdField, PeerIdField], {
-        description: 'Since 1.11 it may be left out, for all traffic of this host.',
+        description: 'Leave it out for all traffic of this host.',
       }),
     ),
     ...Range,

@@ -1,13 +1,11 @@
 /** Adds and deletes access rules. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { outdatedEnforcers } from '../../../projections/access/enforcers.ts';
 import type { AccessRuleView, Views } from '../../../projections/views.ts';
 import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../vocabulary/access.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import { ruleText } from '../../vocabulary/text/access-text.ts';
 import type { Decision, DecisionContext } from '../decision.ts';
-import { requireFeature } from '../features.ts';
 import { requireChangeable, requireFull } from '../gate.ts';
 import { type RuleSettings, requireReason, requireTerms } from './terms.ts';
 
@@ -65,7 +63,6 @@ export function decideAddRule(
       'INVALID_REQUEST',
       `the cluster already has the maximum of ${MAX_ACCESS_RULES} access rules. Combine some of them: a rule takes lists of sites, networks and ports.`,
     );
-  requireFeature(outdatedEnforcers(views), 'accessRules');
   const rule = { ...terms, reason };
   return { events: [ruleAdded(newRuleKey(context), views.accessNumbers().next, rule)], result: null };
 }

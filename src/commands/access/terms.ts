@@ -14,7 +14,7 @@ import type { AnyChoice } from '../../vocabulary/net/route-choice.ts';
 import { endText } from '../../vocabulary/text/access-text.ts';
 import { nearest } from '../../vocabulary/text/suggest.ts';
 import { networkCidr } from '../cidr.ts';
-import { requireChoice } from '../narrowed-routes.ts';
+import { requireChoice } from '../route-choice.ts';
 import { findSite, invalid } from '../sites/lookup.ts';
 
 /** As an operator writes it: sites have names, and an address needs no prefix length. */

@@ -6,8 +6,6 @@ import type { PeerView, SiteView, Views } from '../../../projections/views.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { MAX_GATEWAYS } from '../../vocabulary/sites.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
-import type { DecisionContext } from '../decision.ts';
-import { requireFeature } from '../features.ts';
 import { absenceOf, isMember, requirePeer } from '../peers.ts';
 import { invalid } from './lookup.ts';
 
@@ -17,15 +15,6 @@ export function requireHubGateway({ name, role }: PeerView): void {
   throw invalid(
     '/gateways',
     `${name} is a limited member, and cannot be a gateway of the hub, which passes on the addresses of all sites. Make it a full member. Run: arctic peers update ${shellWord(name)} --role full`,
-  );
-}
-
-/** An older gateway reports the services of a hub without networks as faulty. */
-export function requireHubWithoutLan(views: Views, { localPeer }: Pick<DecisionContext, 'localPeer'>): void {
-  const gateways = views.sites().all.flatMap((site) => site.gateways.filter((id) => id !== localPeer));
-  requireFeature(
-    gateways.map((id) => requirePeer(views, id)),
-    'hubWithoutLan',
   );
 }
 
@@ -58,7 +47,6 @@ export function gatewayEvents(
   site: SiteView,
   gateways: readonly PeerId[],
   networks: readonly string[],
-  { localPeer }: Pick<DecisionContext, 'localPeer'>,
 ): readonly AnyNewEvent[] {
   const [first] = gateways;
   if (first === undefined || gateways.length > MAX_GATEWAYS)
@@ -71,10 +59,6 @@ export function gatewayEvents(
     requireFree(views, peer);
     if (isHub(views.sites().layout, site.id)) requireHubGateway(peer);
   }
-  const others = joining.filter(({ id }) => id !== localPeer);
-  requireFeature(others, 'sites');
-  if (views.sites().get(views.sites().layout?.hub_id)?.networks.length === 0)
-    requireFeature(others, 'hubWithoutLan');
   const leaving = views.peers
     .list()
     .filter(({ id, site_id }) => site_id === site.id && !gateways.includes(id));

@@ -5,7 +5,6 @@ import { isPrivate } from '../../../projections/desired/site-networks.ts';
 import { grantWords, oversize, rivalAmong, rivalText } from '../../../projections/sites/claim.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
-import { supports } from '../../vocabulary/features.ts';
 import { ALL_SITES } from '../../vocabulary/sites.ts';
 import { freeName, shapeOf } from '../../vocabulary/text/free-name.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
@@ -17,7 +16,7 @@ import type { Transaction } from '../staged-views.ts';
 import { takenNetworks, unusedGrant } from './grant.ts';
 import { invalid, requireSite } from './lookup.ts';
 import type { SiteSettings } from './settings.ts';
-import { createSite, gatewaysActingFor, updateSite } from './sites.ts';
+import { createSite, updateSite } from './sites.ts';
 
 /**
  * Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`.
@@ -74,14 +73,10 @@ export function* joinSite(
   }
   const excess = oversize(claimed);
   if (excess !== undefined) throw refuseClaim(excess);
-  // Setup must not fail beside an older hub.
-  const knowsLocal = gatewaysActingFor(views, [id]).every(
-    (one) => one.id === context.localPeer || supports(one.agent_version, 'localOnlyNetworks'),
-  );
-  const local_networks = (knowsLocal && settings.local_networks) || [];
+  const { local_networks = [], shared_address } = settings;
   return yield* createSite(
     transaction,
-    { name, gateway_ids: [id], networks, local_networks, shared_address: settings.shared_address },
+    { name, gateway_ids: [id], networks, local_networks, shared_address },
     context,
   );
 }

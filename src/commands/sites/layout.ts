@@ -12,10 +12,10 @@ import { requireChangeable } from '../gate.ts';
 import { isMember, requirePeer } from '../peers.ts';
 import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
-import { requireHubGateway, requireHubWithoutLan } from './gateways.ts';
+import { requireHubGateway } from './gateways.ts';
 import { dropRoute, makeLink } from './links.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
-import { linkEvent, requireSecondPaths, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
+import { linkEvent, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
 import { createSite } from './sites.ts';
 
 export interface LayoutSettings {
@@ -82,7 +82,7 @@ export function* setLayout(
 ): Work {
   const { views, add } = transaction;
   requireChangeable(views, context);
-  const [{ layout }, before] = [views.sites(), transaction.events.length];
+  const { layout } = views.sites();
   const {
     hub: named = layout?.hub_id ?? context.localPeer,
     branches_reach = layout?.branches_reach ?? 'all',
@@ -100,7 +100,6 @@ export function* setLayout(
       '/hub',
       `site ${empty.name} cannot be a branch: it has no network. First run 'arctic sites update ${shellWord(empty.name)} --networks CIDR,...'.`,
     );
-  if (hub?.networks.length === 0) requireHubWithoutLan(views, context);
   for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
   // The roles that end are ended in the log, so that no later move of the hub brings them back.
   const ends = (site: SiteId): boolean => hub === undefined || site === hub.id;
@@ -117,7 +116,6 @@ export function* setLayout(
   const { standby_hub = former?.gateways.length ? former.id : undefined, links } = settings;
   if (standby_hub !== undefined) yield* setStandbyHub(transaction, standby_hub);
   if (links !== undefined) yield* setLinks(transaction, links);
-  if (transaction.events.length > before) requireSecondPaths(views, context);
   if (settings.adopt) yield* adoptServices(transaction, context);
 }
 

@@ -1,15 +1,13 @@
 /** Decides on the standby hub and the direct links. The caller ends the transaction with `relink`. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { linkedWith, pairKey } from '../../../projections/sites/layout.ts';
-import { overlapsAmong, ownedNetworks, ownersIn } from '../../../projections/sites/ownership.ts';
-import type { SiteLayout, SiteView, Views } from '../../../projections/views.ts';
+import { pairKey } from '../../../projections/sites/layout.ts';
+import type { SiteLayout, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
 import type { DecisionContext } from '../decision.ts';
-import { requireFeature } from '../features.ts';
 import { requireChangeable } from '../gate.ts';
-import { isMember, requirePeer } from '../peers.ts';
+import { requirePeer } from '../peers.ts';
 import type { Transaction } from '../staged-views.ts';
 import { requireHubGateway } from './gateways.ts';
 import { invalid, requireSite } from './lookup.ts';
@@ -30,28 +28,6 @@ function requireLayout(views: Views, pointer: string): SiteLayout {
   const { layout } = views.sites();
   if (layout !== undefined) return layout;
   throw invalid(pointer, "the sites are not connected. First run 'arctic sites connect'.");
-}
-
-/**
- * An older full member would leave these services out when it changes a site. An older branch carries them, but it cannot keep
- * branches apart, and refuses a second sender whose networks lie in the hub's.
- */
-export function requireSecondPaths(views: Views, { localPeer }: DecisionContext): void {
-  const { layout, all } = views.sites();
-  if (layout?.standby_hub_id === undefined && layout?.links === undefined) return;
-  const overlaps = overlapsAmong(ownedNetworks(ownersIn(views))).length > 0;
-  const mustKnow = ({ id }: SiteView): boolean =>
-    linkedWith(layout, id).length > 0
-      ? overlaps || layout.branches_reach === 'hub'
-      : overlaps && layout.standby_hub_id !== undefined;
-  const gateways = all.filter(mustKnow).flatMap((site) => site.gateways);
-  const acting = views.peers
-    .list()
-    .filter((peer) => isMember(peer) && (peer.role === undefined || gateways.includes(peer.id)));
-  requireFeature(
-    acting.filter(({ id }) => id !== localPeer),
-    'siteLinks',
-  );
 }
 
 export function* setStandbyHub({ views, add }: Transaction, named: string | null): Work {
@@ -108,6 +84,5 @@ export function* setLink(
   const pair = requireBranches(views, named, '/sites');
   const isLinked = views.sites().layout?.links?.some((one) => pairKey(one) === pairKey(pair)) ?? false;
   if (isLinked !== linked) yield* add([linkEvent(pair, linked)]);
-  if (linked) requireSecondPaths(views, context);
   return linkEvent(pair, linked);
 }

@@ -6,19 +6,17 @@ import type { SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
-import { isDefault } from '../../vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS, type ListEdits } from '../../vocabulary/site-settings.ts';
 import { namesSites } from '../../vocabulary/sites.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { rulesWithoutSite } from '../access/site-deletion.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import type { DecisionContext } from '../decision.ts';
-import { requireFeature } from '../features.ts';
 import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
 import { sameValue } from '../same-value.ts';
 import type { Transaction } from '../staged-views.ts';
-import { gatewayEvents, leavingEvents, networksEvent, requireHubWithoutLan } from './gateways.ts';
+import { gatewayEvents, leavingEvents, networksEvent } from './gateways.ts';
 import { dropRoute } from './links.ts';
 import { invalid, requireSite } from './lookup.ts';
 import { requireFreeName, type SiteSettings, valuesAfter } from './settings.ts';
@@ -26,12 +24,6 @@ import { requireFreeName, type SiteSettings, valuesAfter } from './settings.ts';
 export interface SiteChange extends SiteSettings, ListEdits {
   /** Networks of other sites, which lose them in the same transaction. */
   readonly take_networks?: readonly string[] | undefined;
-}
-
-/** The gateways that act on the added settings of a site: its own, and those of the hub. */
-export function gatewaysActingFor(views: Views, own: readonly PeerId[]) {
-  const hub = views.sites().get(views.sites().layout?.hub_id);
-  return [...new Set([...own, ...(hub?.gateways ?? [])])].map((id) => requirePeer(views, id));
 }
 
 const addedEvent = ({ field, added }: (typeof ADDED_SITE_SETTINGS)[number], entity: SiteId, value: unknown) =>
@@ -102,16 +94,12 @@ export function* updateSite(
   const gateways = [...new Set(settings.gateway_ids ?? site.gateways)] as PeerId[];
   const holder = gateways[0] ?? views.peers.list().find(({ site_id }) => site_id === site.id)?.id;
   if (holder === undefined || !sameValue(gateways.toSorted(), site.gateways.toSorted()))
-    yield* add(gatewayEvents(views, site, gateways, networks, context));
+    yield* add(gatewayEvents(views, site, gateways, networks));
   else if (!sameValue(networks, site.networks)) yield* add([networksEvent(holder, networks)]);
-
-  if (networks.length === 0 && site.networks.length > 0) requireHubWithoutLan(views, context);
 
   for (const row of ADDED_SITE_SETTINGS) {
     const value = values[row.field] ?? row.default;
     if (sameValue(value, site[row.field] ?? row.default)) continue;
-    const others = gatewaysActingFor(views, gateways).filter(({ id }) => id !== context.localPeer);
-    if (!isDefault(row, value)) requireFeature(others, row.added.feature);
     yield* add([addedEvent(row, site.id, value)]);
   }
   return site.id;

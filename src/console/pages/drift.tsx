@@ -20,11 +20,10 @@ interface Verdict {
   readonly differences: LogEvent['differences'];
 }
 
-/** An agent before 1.7 counts no traffic. */
 function trafficVerdict(drift: Answer<'GET /v1/drift'>, isPast: boolean, zone: Zone): readonly Verdict[] {
   // Failed connections are an incident, which the pages History and Health show.
-  const traffic = drift.traffic?.filter(({ outcome }) => outcome !== 'failed');
-  if (traffic === undefined || (isPast && traffic.length === 0)) return [];
+  const traffic = drift.traffic.filter(({ outcome }) => outcome !== 'failed');
+  if (isPast && traffic.length === 0) return [];
   const lines = traffic
     .slice(0, MOST_DIFFERENCES)
     .map(
@@ -37,7 +36,7 @@ function trafficVerdict(drift: Answer<'GET /v1/drift'>, isPast: boolean, zone: Z
   ];
 }
 
-/** Having the kernel read needs `history.read`, or `admin` before 1.7. Other readers get the result of each reconciler's last pass. */
+/** Having the kernel read needs `history.read`. Other readers get the result of each reconciler's last pass. */
 async function verdicts({ api, place: { at, host }, zone }: Session): Promise<readonly Verdict[]> {
   const drift =
     api.may('history.read') &&

@@ -35,7 +35,7 @@ function Findings({ alike }: { readonly alike: readonly Condition[] }) {
   return (
     <>
       {(areMany && !unfolded ? alike.slice(0, 1) : alike).map(
-        ({ code, subject, severity, text, remedy, steps, hosts }, at) => (
+        ({ code, subject, severity, text, steps, hosts }, at) => (
           <li key={`${hosts} ${text}`} class="card finding">
             <div class="heading">
               <Badge tone={severity} />
@@ -48,7 +48,7 @@ function Findings({ alike }: { readonly alike: readonly Condition[] }) {
               )}
             </div>
             <p>{text}</p>
-            <Remedy condition={{ remedy, steps }} hosts={hosts} />
+            <Remedy condition={{ steps }} hosts={hosts} />
           </li>
         ),
       )}
@@ -247,21 +247,19 @@ function PresentHealth({ network }: Scene) {
         </Table>
       </section>
       <PathTable hosts={answers.map(({ host, answer }) => ({ host, peers: answer.peers }))} />
-      {data.resumption && (
-        <section class="card events">
-          <h2>Interrupted connections</h2>
-          <Table columns={['Waiting now', 'Resumed', 'Not resumed', 'Retained data']}>
-            <tr>
-              <td>{data.resumption.waiting}</td>
-              <td>{data.resumption.resumed}</td>
-              <td>{data.resumption.not_resumed}</td>
-              <td>
-                {megabytes(data.resumption.retained_bytes)} of {megabytes(data.resumption.budget_bytes)}
-              </td>
-            </tr>
-          </Table>
-        </section>
-      )}
+      <section class="card events">
+        <h2>Interrupted connections</h2>
+        <Table columns={['Waiting now', 'Resumed', 'Not resumed', 'Retained data']}>
+          <tr>
+            <td>{data.resumption.waiting}</td>
+            <td>{data.resumption.resumed}</td>
+            <td>{data.resumption.not_resumed}</td>
+            <td>
+              {megabytes(data.resumption.retained_bytes)} of {megabytes(data.resumption.budget_bytes)}
+            </td>
+          </tr>
+        </Table>
+      </section>
     </div>
   );
 }

@@ -27,10 +27,7 @@ function plotsOf(near: Samples, far: Samples | undefined) {
     ...(near.waiting_connections?.some(Boolean)
       ? [{ title: 'Connections waiting to resume', lines: [near.waiting_connections], text: whole }]
       : []),
-    // An agent of 1.5 does not count them.
-    ...(near.new_connections
-      ? [{ title: 'New connections', lines: [near.new_connections], text: unit('/s') }]
-      : []),
+    { title: 'New connections', lines: [near.new_connections], text: unit('/s') },
     { title: 'RTT', lines: both('round_trip'), text: unit('ms') },
     { title: 'Loss', lines: both('loss'), text: unit('%') },
   ];
@@ -77,10 +74,7 @@ export function TrafficPage({ network }: { readonly network: Network }) {
       order: 'desc',
       limit: MOST_EVENTS,
     };
-    const { events } = await api
-      .get('/v1/timeline/events', { ...query, about: id }, place)
-      // An agent of 1.5 has no such filter.
-      .catch(() => api.get('/v1/timeline/events', query, place));
+    const { events } = await api.get('/v1/timeline/events', { ...query, about: id }, place);
     return { times, events, plots: plotsOf(samples, farSamples), oneEnd: farSamples === undefined };
   });
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;

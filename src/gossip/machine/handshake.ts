@@ -7,8 +7,8 @@ import { signTranscript, transcriptOf, verifyTranscript } from '../../identity/h
 import { isIssuedBy } from '../../identity/invitation.ts';
 import type { Direction, PairKeys } from '../../identity/key-schedule.ts';
 import type { CustomerId, LicenseId, PeerId } from '../../vocabulary/brand.ts';
-import { isOlder } from '../../vocabulary/features.ts';
 import { authorityOf } from '../../vocabulary/net/endpoint.ts';
+import { isOlder } from '../../vocabulary/version.ts';
 import {
   FAILURES,
   type HandshakeFailure,

@@ -92,7 +92,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     return { ...view, address: hints?.proved ?? view.address, endpoints };
   };
   const listerOf = memoEach((view: PeerView) =>
-    memoLast((dialed: string | undefined) => (plane ? dataEndpointsOf(view, plane.ports, dialed) : [])),
+    memoLast((dialed: string | undefined) => (plane ? dataEndpointsOf(view, dialed) : [])),
   );
   const listed: Reach['listed'] = (peer) => {
     const view = viewOf(peer);

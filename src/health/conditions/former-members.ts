@@ -2,8 +2,7 @@
 import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition } from '../contract.ts';
-import { upgradeOn } from '../steps.ts';
-import { about, of } from './of-facts.ts';
+import { about } from './of-facts.ts';
 
 /** Dropped changes stay dropped, so their condition ends by itself. */
 const NOTICE_MS = 7 * 86_400_000;
@@ -25,16 +24,8 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
     summary: "This host and a peer disagree about which of a removed member's changes are valid.",
     symptoms: ['Applied state does not match the database'],
     detect: ({ formerMembers, ownRole }) =>
-      formerMembers?.all.flatMap(({ id, name, olderAgents, disputedBy }) => [
-        ...olderAgents.map((peer) => ({
-          subject: `${peer} about ${name}`,
-          text:
-            `peer ${peer} runs an agent older than 1.9, and disagrees with this host about which changes of ` +
-            `the former member ${name} are valid. The two hosts may have different configurations, and ` +
-            `revoked credentials may still work on ${peer}.`,
-          steps: [upgradeOn(peer)],
-        })),
-        ...disputedBy.map((peer) => ({
+      formerMembers?.all.flatMap(({ id, name, disputedBy }) =>
+        disputedBy.map((peer) => ({
           subject: `${peer} about ${name}`,
           text: `peer ${peer} has not accepted the removal of ${name}, and still applies changes from ${name}. This happens when two members remove each other.`,
           steps:
@@ -48,7 +39,7 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
                   ...joinAgain(peer, `If ${peer} lists no such member, or ${name} is compromised`),
                 ],
         })),
-      ]),
+      ),
   },
   {
     code: 'removal-not-received',
@@ -91,23 +82,5 @@ export const FORMER_MEMBER_CONDITIONS: readonly Condition[] = [
             step('This warning clears after 7 days.'),
           ],
         })),
-  },
-  {
-    code: 'removal-not-final',
-    severity: 'info',
-    area: 'peers',
-    summary:
-      'A full member runs a version older than 1.9. Those versions still trust the key of a member that was removed.',
-    detect: of(
-      'formerMembers',
-      ({ all, olderFullMembers: older }) =>
-        older.length > 0 &&
-        all.some(({ wasFull }) => wasFull) && {
-          text:
-            `the agents on ${older.join(', ')} are older than 1.9. Anyone who has the key of a removed ` +
-            "full member can make those agents undo that member's earlier changes.",
-          steps: [upgradeOn(older.join(', '))],
-        },
-    ),
   },
 ];

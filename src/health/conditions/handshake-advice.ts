@@ -1,5 +1,3 @@
-/** The remedies for a failed handshake with a peer. */
-import { supports } from '../../vocabulary/features.ts';
 import type { PeerReasonCode } from '../../vocabulary/reasons/peer.ts';
 import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
@@ -36,21 +34,14 @@ export const tryPeer = (text: string, { scheme, address }: PeerFacts): Advice =>
   step(text, `curl ${scheme === 'https' ? '-k ' : ''}${shellWord(`${scheme}://${address}/livez`)}`);
 
 /** A host that has moved cannot tell a member behind NAT. The full members are those that the limited ones depend on. */
-function ifMoved(
-  { name, isBehindNat, isUnrelated, version }: PeerFacts,
-  { ownRole }: Facts,
-): readonly Advice[] {
+function ifMoved({ name, isBehindNat, isUnrelated }: PeerFacts, { ownRole }: Facts): readonly Advice[] {
   const isBranch = ownRole?.otherLimited.includes(name) || (isBehindNat && !ownRole?.isLimited);
   if (!isBranch) return [asOperator(`If ${name} has a new address, give it to this host.`, setAddress(name))];
   if (ownRole?.name === undefined || ownRole.isLimited || isUnrelated) return [];
-  const isOld = ownRole.otherLimited.includes(name) && version != null && !supports(version, 'addressHints');
   return [
     on(
       name,
-      asOperator(
-        `If this host has a new public address, ${isOld ? `upgrade ${name} to 1.11 or later, and give it that address` : `give it to ${name}`}.`,
-        setAddress(ownRole.name),
-      ),
+      asOperator(`If this host has a new public address, give it to ${name}.`, setAddress(ownRole.name)),
     ),
   ];
 }
@@ -67,12 +58,7 @@ export function handshakeSteps(
   if (alive) return alive;
   switch (code) {
     case 'other_history':
-      return [
-        doctorOn(name),
-        step(
-          `If ${name} is a limited member older than 1.8, upgrade it. The upgraded agent discards the conflicting history automatically.`,
-        ),
-      ];
+      return [doctorOn(name)];
     case 'receives_nothing':
       return [doctorOn(name), step('Check that large packets pass in both directions (path MTU).')];
     case 'unknown_peer':

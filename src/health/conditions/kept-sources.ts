@@ -1,7 +1,6 @@
 import { asFullMember, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { KeptSourceFault, WayBackFacts } from '../facts.ts';
-import { upgradeOn } from '../steps.ts';
 import { ago, isRecent, ofServicesWith } from './of-facts.ts';
 
 const grant = (text: string) => [asFullMember(text, 'arctic peers update PEER --client-networks CIDRS')];
@@ -31,11 +30,6 @@ function explain(fault: KeptSourceFault, id: string): Instance {
             : [step(`If the servers route ${fault.cidr} to this host, no action is needed.`)]),
         ],
         ...(fault.cidr !== fault.lan && { severity: 'info' }),
-      };
-    case 'old_exit':
-      return {
-        text: `cannot keep client addresses while it uses ${fault.peer}, whose agent is older than 1.9. Servers see the exit's address instead.`,
-        steps: [upgradeOn(fault.peer)],
       };
     case 'no_labels':
       return {

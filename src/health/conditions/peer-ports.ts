@@ -1,8 +1,7 @@
 /** The conditions about a peer's API, carrier and tunnel ports. */
 
 import type { Fallback } from '../../../events/text/fallback-text.ts';
-import { supports } from '../../vocabulary/features.ts';
-import { asFullMember, asRoot, on, type Step, step } from '../../vocabulary/remedy.ts';
+import { asFullMember, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import { portsReason } from '../closed-ports.ts';
 import type { Condition } from '../contract.ts';
 import type { PeerFacts } from '../facts.ts';
@@ -16,20 +15,14 @@ const mayHaveLinks = ({ isCutOff, closedPorts }: PeerFacts): boolean =>
 /** This host cannot dial the peer's carrier port, and need not: the peer dials this host. */
 const dialsIn = (peer: PeerFacts): boolean =>
   peer.tried?.carrier !== undefined &&
-  supports(peer.version, 'announcedPorts') &&
   peer.state === 'active' &&
   peer.isMissed !== true &&
   mayHaveLinks(peer);
 
-const portsAdvice = ({ name, version }: PeerFacts): Step =>
-  typeof version === 'string' && !supports(version, 'announcedPorts')
-    ? step(
-        `Open the ports in both directions, and use the same port numbers on both hosts. This is required because ${name} runs v${version}.`,
-      )
-    : asFullMember(
-        'The ports need to be open on only one of the two hosts. If a NAT router uses different public port numbers, tell Arctic those numbers.',
-        'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT',
-      );
+const PORTS_ADVICE = asFullMember(
+  'The ports need to be open on only one of the two hosts. If a NAT router uses different public port numbers, tell Arctic those numbers.',
+  'arctic peers update PEER --tproxy-port PORT --tunnel-port PORT',
+);
 
 /** `command` sets the public number of the closed port. */
 const ofFallback = (fallback: Fallback, command: string, textOf: (name: string) => string, advice: string) =>
@@ -87,7 +80,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
                   'traffic over TPROXY_PORT, which needs both TCP and UDP. It carries other protocols over ' +
                   'TUNNEL_PORT, which needs only UDP.',
               ),
-              portsAdvice(peer),
+              PORTS_ADVICE,
               step('The agent retests the ports automatically, so you do not need to restart it.'),
             ],
           };
@@ -118,18 +111,17 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       const { name, tried } = peer;
       if (tried?.carrier === undefined || !tried.resolves || dialsIn(peer)) return undefined;
       // Idle links outlast the closing of their port, so the agent may not have moved them yet.
-      const hasFallback = supports(peer.version, 'apiLinks');
-      const movesLinks = hasFallback && mayHaveLinks(peer);
-      const fails = `accelerated connections fail${hasFallback ? ", and the fallback to the API's port does not work either" : ''}`;
-      const effect = movesLinks ? "new connections use the API's port" : fails;
-      const proxy =
-        hasFallback && !movesLinks
-          ? " Arctic can normally carry the traffic over the API's port instead, but not through a proxy that terminates TLS or a firewall that allows only TLS."
-          : '';
+      const movesLinks = mayHaveLinks(peer);
+      const effect = movesLinks
+        ? "new connections use the API's port"
+        : "accelerated connections fail, and the fallback to the API's port does not work either";
+      const proxy = movesLinks
+        ? ''
+        : " Arctic can normally carry the traffic over the API's port instead, but not through a proxy that terminates TLS or a firewall that allows only TLS.";
       return {
         ...(movesLinks && { severity: 'info' as const }),
         text: `TCP ${tried.carrierPort} of ${name} (TPROXY_PORT) cannot be reached: ${tried.carrier}; ${effect}.`,
-        steps: [step(`Open TCP ${tried.carrierPort} between the hosts.${proxy}`), portsAdvice(peer)],
+        steps: [step(`Open TCP ${tried.carrierPort} between the hosts.${proxy}`), PORTS_ADVICE],
       };
     }),
   },
@@ -166,7 +158,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
         steps: [
           step(`Open UDP ${tried.tunnelPort} between the hosts.`),
           on(name, asRoot('Check that the agent listens on that port.', 'ss -ulnp')),
-          portsAdvice(peer),
+          PORTS_ADVICE,
         ],
       };
     }),

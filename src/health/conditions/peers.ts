@@ -4,7 +4,7 @@ import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { Condition } from '../contract.ts';
 import type { Facts, PeerFacts } from '../facts.ts';
-import { doctorOn, FREE_A_NODE, upgradeOn } from '../steps.ts';
+import { doctorOn, FREE_A_NODE } from '../steps.ts';
 import { handshakeSteps, mayBeAlive, successorOf, tryPeer } from './handshake-advice.ts';
 import { aboutNamed } from './of-facts.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
@@ -360,22 +360,6 @@ export const PEER_CONDITIONS: readonly Condition[] = [
                 'Traffic to them must pass through a hub, as it does between connected sites. See one-way.md in the manual.',
             ),
           ],
-        },
-      ];
-    },
-  },
-  {
-    code: 'peer-not-quantum-safe',
-    severity: 'info',
-    area: 'peers',
-    summary: "A peer's agent is too old for post-quantum key exchange.",
-    detect(facts) {
-      const old = facts.peers?.filter(({ keyExchange }) => keyExchange === 'X25519');
-      if (!old?.length) return old && [];
-      return [
-        {
-          text: `the sessions with ${firstNames(old)} use only X25519 for key exchange, so a future quantum computer could decrypt recorded traffic.`,
-          steps: [{ ...upgradeOn(firstNames(old)), text: 'Upgrade to 1.8 or later, which adds ML-KEM-768.' }],
         },
       ];
     },

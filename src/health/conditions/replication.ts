@@ -65,9 +65,7 @@ export const REPLICATION_CONDITIONS: readonly Condition[] = [
             ...readLog("Look for refused events in the agent's log."),
             host: stalled.behind === 'peer' ? name : null,
           },
-          step(
-            'Check that large packets pass in both directions (path MTU). Upgrade any agent older than 1.6.',
-          ),
+          step('Check that large packets pass in both directions (path MTU).'),
         ],
       };
     }),

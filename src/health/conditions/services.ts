@@ -2,7 +2,7 @@ import { asFullMember, asOperator, asRoot, step } from '../../vocabulary/remedy.
 import { type Cause, causeText, lapseText } from '../../vocabulary/time/period.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { ServiceFacts } from '../facts.ts';
-import { changeService, doctorOn, RESTART, readLog, upgradeOn } from '../steps.ts';
+import { changeService, doctorOn, RESTART, readLog } from '../steps.ts';
 import { about, of, ofServices, ofServicesWith } from './of-facts.ts';
 
 const STOPS: ReadonlySet<Cause> = new Set([
@@ -191,22 +191,6 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     }),
   },
   {
-    code: 'service-setting-ignored',
-    severity: 'warning',
-    area: 'services',
-    summary:
-      "A service's --class or --no-standby setting is ignored, because the agent on its entry or exit is too old.",
-    detect: ofServicesWith('oldEnds', ({ name, oldEnds = [] }) => {
-      const flags = [...new Set(oldEnds.flatMap((one) => one.flags))];
-      return (
-        oldEnds.length > 0 && {
-          text: `service ${name} is set to ${flags.join(' and ')}, which agents before 1.9 ignore. These peers run such an agent: ${oldEnds.map(({ peer }) => peer).join(', ')}.`,
-          steps: oldEnds.map(({ peer }) => upgradeOn(peer)),
-        }
-      );
-    }),
-  },
-  {
     code: 'service-hub-fault',
     severity: 'warning',
     area: 'services',
@@ -272,7 +256,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             `${fault.traffic === 'refused' ? 'are rejected' : 'are bypassed (sent directly, unencrypted)'}.`,
           steps: [
             step(
-              `Open UDP ${port} (TUNNEL_PORT) between the hosts. If both hosts run 1.6 or later, you need to open the port on only one of them.`,
+              `Open UDP ${port} (TUNNEL_PORT) between the hosts. You need to open the port on only one of them.`,
             ),
           ],
         }

@@ -4,23 +4,17 @@ import type { Condition, Instance } from '../contract.ts';
 import type { CountedPackets, Facts, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
 import { about, aboutNamed } from './of-facts.ts';
 
-function undeclared(
-  { site, cidr, isAssumed, refused, needsWholeList }: UndeclaredNetwork,
-  facts: Facts,
-): Instance {
-  const flag = needsWholeList ? `--networks ${[...site.networks, cidr].join(',')}` : `--add-networks ${cidr}`;
-  const command = `arctic sites update ${shellWord(site.name)} ${flag}`;
+function undeclared({ site, cidr, isAssumed, refused }: UndeclaredNetwork, facts: Facts): Instance {
+  const command = `arctic sites update ${shellWord(site.name)} --add-networks ${cidr}`;
   const steps = [
     asFullMember(
       `Add the network to the site.${isAssumed ? ' Check its prefix length first.' : ''}`,
       command,
     ),
-    needsWholeList
-      ? step('If the network must not reach other sites, no action is needed.')
-      : asFullMember(
-          'If the network must not reach other sites, mark it as local.',
-          `arctic sites update ${shellWord(site.name)} --add-local-networks ${cidr}`,
-        ),
+    asFullMember(
+      'If the network must not reach other sites, mark it as local.',
+      `arctic sites update ${shellWord(site.name)} --add-local-networks ${cidr}`,
+    ),
   ];
   if (refused === undefined)
     return {

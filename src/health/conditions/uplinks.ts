@@ -3,7 +3,7 @@ import { asFullMember, asOperator, asRoot, on, type Step, step } from '../../voc
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
 import type { Facts, UplinkFacts } from '../facts.ts';
-import { doctorOn, upgradeOn } from '../steps.ts';
+import { doctorOn } from '../steps.ts';
 
 /** The log keeps it as the key of a condition, so it never changes. */
 export const uplinkSubject = ({
@@ -127,24 +127,6 @@ export const UPLINK_CONDITIONS: readonly Condition[] = [
         ),
       ],
     })),
-  },
-  {
-    ...common,
-    code: 'uplink-ignored',
-    summary: 'A peer has uplinks configured, but its agent is too old to use them.',
-    detect: each(
-      ({ isIgnored }) => isIgnored === true,
-      (one, label) => ({
-        text: `uplink ${label} is ignored: the agent on ${one.peer} is older than 1.7, and uses only the host's default route.`,
-        steps: [
-          upgradeOn(one.peer),
-          changeUplinks(one)(
-            'Or clear its uplinks.',
-            `arctic peers update ${one.peerId} --uplinks= --standby-uplinks=`,
-          ),
-        ],
-      }),
-    ),
   },
   {
     ...common,

@@ -52,18 +52,6 @@ export const readPeerReason = (text: string, code?: unknown): PeerReason => ({
 export const readRefusal = (error: string, code?: unknown): PeerReason =>
   readPeerReason(error.replace(/^handshake failed: /, ''), code);
 
-/** The `reason` of a stopped service's reconcilers. `peer` names the entry or exit that is no member. */
-export function readStopReason(
-  text: string,
-):
-  | { readonly cause: 'host_is_clone' | 'license_suspended' | 'peer_absent'; readonly peer?: string }
-  | undefined {
-  if (text === 'this host is a clone') return { cause: 'host_is_clone' };
-  if (text === 'the license is suspended') return { cause: 'license_suspended' };
-  const [, peer] = /^(.*?) (left the cluster$|was removed from the cluster$|is set aside)/.exec(text) ?? [];
-  return peer === undefined ? undefined : { cause: 'peer_absent', peer };
-}
-
 /** The `reason` of `reconcile.failed`, by the id of each service. Undefined if the whole pass failed. */
 export function readFailedServices(text: string): ReadonlyMap<string, string> | undefined {
   if (!text.startsWith('svc_')) return undefined;
@@ -71,9 +59,5 @@ export function readFailedServices(text: string): ReadonlyMap<string, string> | 
   return new Map([...parts].map(([, id = '', reason = '']) => [id, reason]));
 }
 
-/** The message of a 404 from an agent that is too old to have the operation. A missing resource has the same status and code. */
+/** The message of a 404 from an agent that lacks the operation. A missing resource has the same status and code. */
 export const isUnknownOperation = (message: string): boolean => /^there is no [A-Z]+ \//.test(message);
-
-/** Where and why an agent before 1.9 could not forward a request. Undefined for any other refusal. */
-export const readForwardingFault = (message: string): string | undefined =>
-  /^peer \S+ \(.*\) could not be reached (.*)\.$/.exec(message)?.[1];

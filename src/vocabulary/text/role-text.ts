@@ -6,7 +6,7 @@ export const limitsText = (reach: readonly string[], isGateway: boolean): string
     ? `limited, gateway of its site${reach.length === 0 ? '' : `; its own services may reach ${reach.join(', ')}`}`
     : `limited, ${reachText(reach)}`;
 
-/** `limited, reaches 10.2.0.0/16; 3 refused events`. An agent before v1.7 states no role. */
+/** `limited, reaches 10.2.0.0/16; 3 refused events`. */
 export function roleText(of: {
   readonly reach?: readonly string[] | null;
   readonly site_id?: string;

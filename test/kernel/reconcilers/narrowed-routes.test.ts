@@ -11,7 +11,7 @@ import { effectOf } from '../../../projections/effect/effect.ts';
 import { routingOf } from '../../../projections/effect/routing.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
 import { createProjections } from '../../../projections/runner.ts';
-import { choiceData } from '../../../src/commands/narrowed-routes.ts';
+import { choiceData } from '../../../src/commands/route-choice.ts';
 import { hostWord } from '../../../src/kernel/nft/expressions.ts';
 import { elementNames } from '../../../src/reconcilers/nftables/element-names.ts';
 import { createTables } from '../../../src/reconcilers/nftables/tables.ts';

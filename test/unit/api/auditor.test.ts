@@ -62,11 +62,9 @@ t.test('an auditor exports, and gets nothing that grants access', async (t) => {
   t.equal((await send('GET', '/v1/audit', { token })).status, 401);
 });
 
-t.test('the scope is refused while a member is too old, but admin includes it', async (t) => {
-  const { send, admin, admit } = await given(t, ['peers.read']);
-  admit('rome');
+t.test('admin includes the scope', async (t) => {
+  const { send, admin } = await given(t, ['peers.read']);
   const create = (...scopes: string[]) => send('POST', '/v1/credentials', { token: admin, body: { scopes } });
-  t.match(await create('audit.read'), { status: 400, body: { error: /audit\.read: peer rome runs/ } });
   t.hasStrict(await create('audit.read', 'admin'), { status: 201, body: { scopes: ['admin'] } });
 });
 

@@ -64,30 +64,25 @@ t.test('the removal of a forked peer repeats the revocation that its fork had vo
   t.equal((await signIn()).status, 401);
 });
 
-t.test(
-  'a pin voids a later fork and later events, and the older agents that count them are named',
-  async (t) => {
-    const { log, send, clock, admit, token, rome, job, fromRome, signIn, conditions } = await scene(t);
-    admit('oslo');
-    const { hash, seq, id } = fromRome({ type: 'credential.revoked', entity: job.client_id, data: {} });
-    await send('DELETE', `/v1/peers/${rome}`, { token });
-    const departures = log.read({ types: ['peer.removed'] }).map((event) => event.id);
-    const data = { last_seq: seq, hash, as_of_ms: clock.now(), departures, left: false };
-    log.append([{ type: 'peer.history_pinned', entity: rome, data }], SYSTEM);
-    t.match(await conditions('removal-not-final'), [{ severity: 'info', text: / on oslo / }]);
-    t.same(await conditions('removal-disputed'), []);
+t.test('a pin voids a later fork and later events', async (t) => {
+  const { log, send, clock, admit, token, rome, job, fromRome, signIn, conditions } = await scene(t);
+  admit('oslo');
+  const { hash, seq, id } = fromRome({ type: 'credential.revoked', entity: job.client_id, data: {} });
+  await send('DELETE', `/v1/peers/${rome}`, { token });
+  const departures = log.read({ types: ['peer.removed'] }).map((event) => event.id);
+  const data = { last_seq: seq, hash, as_of_ms: clock.now(), departures, left: false };
+  log.append([{ type: 'peer.history_pinned', entity: rome, data }], SYSTEM);
+  t.same(await conditions('removal-disputed'), []);
 
-    log.append([forkOf(rome, { id, hash, seq })], SYSTEM);
-    t.equal((await signIn()).status, 401);
-    t.match(await conditions('removal-disputed'), [{ text: /^peer oslo .* 1\.9/ }]);
+  log.append([forkOf(rome, { id, hash, seq })], SYSTEM);
+  t.equal((await signIn()).status, 401);
 
-    fromRome({ type: 'peer.updated', entity: log.origin, data: { name: 'taken' } });
-    t.match(await send('GET', `/v1/peers/${log.origin}`, { token }), { body: { name: 'first' } });
-    t.match(await conditions('former-member-changes-ignored'), [{ text: /1 event from rome/ }]);
-    const { body } = await send('GET', `/v1/events?origin=${rome}&type=peer.updated`, { token });
-    t.match(body.events, [{ lost: [{ reason: /no longer a member/ }] }]);
-  },
-);
+  fromRome({ type: 'peer.updated', entity: log.origin, data: { name: 'taken' } });
+  t.match(await send('GET', `/v1/peers/${log.origin}`, { token }), { body: { name: 'first' } });
+  t.match(await conditions('former-member-changes-ignored'), [{ text: /1 event from rome/ }]);
+  const { body } = await send('GET', `/v1/events?origin=${rome}&type=peer.updated`, { token });
+  t.match(body.events, [{ lost: [{ reason: /no longer a member/ }] }]);
+});
 
 t.test('an unfinished rewind locks a credential out, and its tokens too', async (t) => {
   const locked = new Set<string>();

@@ -1,9 +1,8 @@
 /** A site's requests about a locked service, as the full member that decides them sees them. */
 import t, { type Test } from 'tap';
-import { hostEnforcesLocks } from '../../../projections/locks.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import { decideLeave } from '../../../src/commands/peers.ts';
-import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
+import type { ServiceId } from '../../../src/vocabulary/brand.ts';
 import { createHarness } from './harness.ts';
 
 const BY = { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' } as const;
@@ -13,10 +12,6 @@ async function cluster(t: Test) {
   const token = await harness.admin({ nodes: 5 });
   const send = (method: string, path: string, body?: object) => harness.send(method, path, { token, body });
   const [hq, shop] = [harness.identity.peerId, harness.admit('shop')];
-  const runs = (entity: PeerId, version: string) =>
-    harness.log.append([{ type: 'peer.updated', entity, data: { version } }], BY);
-  runs(hq, '1.8.0');
-  runs(shop, '1.7.0');
   await send('PUT', '/v1/cluster/admission', { invitation_required: true });
   await send('PUT', `/v1/peers/${shop}`, { role: 'limited', reach: ['10.0.0.0/8'] });
   const ends = { source_peer_id: shop, target_peer_id: hq };
@@ -34,7 +29,7 @@ async function cluster(t: Test) {
     harness.executor.executeInSlices({ ...BY, site: { id: shop, spend: () => {} } }, (views, at) =>
       decideChanges(views, changes, at),
     );
-  return { harness, send, runs, shop, ends, till, own, asSite };
+  return { harness, send, shop, ends, till, own, asSite };
 }
 
 t.test('a site can neither change a locked service nor take its traffic', async (t) => {
@@ -87,29 +82,14 @@ t.test('a full member changes and unlocks it', async (t) => {
       events: [],
     }));
   t.throws(leave, { message: /may not leave.*till/ });
-  t.ok(hostEnforcesLocks(harness.log));
   t.match((await send('PUT', `/v1/services/${till}`, { bandwidth_limit_mbps: 9 })).body, { locked: true });
   t.equal((await send('PUT', `/v1/services/${till}`, { locked: false })).body.locked, undefined);
-  t.notOk(hostEnforcesLocks(harness.log));
   t.doesNotThrow(leave);
   await t.resolves(asSite({ kind: 'delete_service', id: till }));
 });
 
-t.test('every full member must know locks', async (t) => {
-  const { harness, send, runs, shop, own } = await cluster(t);
-  t.match(
-    (await send('PUT', `/v1/peers/${shop}`, { role: 'full' })).body.error,
-    /locked services: peer shop runs 1\.7/,
-  );
-  runs(harness.admit('rome'), '1.7.0');
-  t.match(
-    (await send('PUT', `/v1/services/${own}`, { locked: true })).body.error,
-    /locked services: peer rome runs 1\.7/,
-  );
-});
-
 t.test('one transaction changes a role and a service', async (t) => {
-  const { send, runs, shop, own } = await cluster(t);
+  const { send, shop, own } = await cluster(t);
   const change = (peer: object, service: object) =>
     send('POST', '/v1/changes', {
       changes: [
@@ -119,7 +99,6 @@ t.test('one transaction changes a role and a service', async (t) => {
     });
   t.match(await change({ reach: ['10.9.0.0/16'] }, { locked: true }), { status: 200 });
   t.same((await send('GET', `/v1/peers/${shop}`)).body.reach, ['10.9.0.0/16']);
-  runs(shop, '1.8.0');
   t.match(await change({ role: 'full' }, { locked: false }), { status: 200 });
   t.equal((await send('GET', `/v1/peers/${shop}`)).body.role, 'full');
 });

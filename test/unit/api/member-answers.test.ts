@@ -4,6 +4,8 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import t from 'tap';
+import { verdictFrom } from '../../../projections/verdict/verdict.ts';
+import { countedFault } from '../../../src/vocabulary/time/period.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { createHome } from '../cli/run-cli.ts';
 import { withBranch } from './branch.ts';
@@ -135,7 +137,10 @@ t.test('the answers of a limited member', async (t) => {
         ...one,
         name: 'other',
         source_peer_id: branch,
-        verdict: undefined,
+        verdict: verdictFrom({
+          faults: deviations.map((one) => countedFault(one, 'direct', since)),
+          exits: null,
+        }),
         deviations,
       });
       return { ...honest, services: honest.services.map(claim) };

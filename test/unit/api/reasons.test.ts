@@ -1,7 +1,3 @@
-/** A change carries its reason. */
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
 import { PROOF_HEADER, writeProof } from '../../../src/api/auth/site-proof.ts';
 import { withBranch } from './branch.ts';
@@ -83,8 +79,7 @@ t.test('a reason is one bounded line of text', async (t) => {
 });
 
 t.test("a full member writes a site's reason, which the site has signed", async (t) => {
-  const { send, identity, theirs, headersOf, runs, get } = await withService(t);
-  runs('v1.8.0');
+  const { send, identity, theirs, headersOf, get } = await withService(t);
   const raw = JSON.stringify({ target_peer_id: identity.peerId, name: 'till' });
   const given = { ...headersOf('POST', '/v1/services'), ...because('new till') };
   const headers = { ...given, [PROOF_HEADER]: writeProof(theirs, given, raw) };
@@ -93,27 +88,6 @@ t.test("a full member writes a site's reason, which the site has signed", async 
   });
   t.match(await send('POST', '/v1/services', { raw, headers }), { status: 201 });
   t.match((await get('/v1/history?of=till')).events, [{ reason: 'new till' }]);
-});
-
-t.test('a change with a reason is not forwarded to a member that would drop it', async (t) => {
-  const { send, token, admit, path } = await withService(t);
-  const received: unknown[] = [];
-  const old = createServer(({ url }, answer) => {
-    received.push(url);
-    answer
-      .writeHead(200, { 'content-type': 'application/json', connection: 'close' })
-      .end('{"triggered":true}');
-  }).listen(0, '127.0.0.1');
-  t.teardown(() => void old.close());
-  await once(old, 'listening');
-  const endpoint = `http://127.0.0.1:${(old.address() as AddressInfo).port}`;
-  const headers = { ...because('lost'), 'x-arctic-peer': admit('old', { endpoint }) };
-  t.match(await send('PUT', path, { token, body: { name: 'www' }, headers }), {
-    status: 400,
-    body: { error: /cannot use the reason of a change: peer old runs/ },
-  });
-  await send('POST', '/v1/cluster/sync', { token, headers });
-  t.same(received, ['/v1/cluster/sync'], 'compose still wakes such a member');
 });
 
 t.test('a host that may still join as a limited member keeps its reasons to itself', async (t) => {

@@ -13,14 +13,14 @@ import { withBranch } from './branch.ts';
 
 const PATH = '/v1/services';
 
-t.test('a request of 1.7 is served once, however its header is spelled', async (t) => {
-  const { send, identity, headersOf } = await withBranch(t);
-  const headers = headersOf('POST', PATH);
+t.test('a request is served once, however its header is spelled', async (t) => {
+  const { send, identity, headersOf, sign } = await withBranch(t);
   const body = { target_peer_id: identity.peerId };
+  const headers = sign(headersOf('POST', PATH), body);
   t.match(await send('POST', PATH, { headers, body }), { status: 201 });
   const hop = headers['x-arctic-hop'];
   for (const again of [hop, `${hop}=`, hop.replace(' ', ' 0')])
-    t.match(await send('POST', PATH, { headers: { ...headers, 'x-arctic-hop': again }, body }), {
+    t.match(await send('POST', PATH, { headers: sign({ ...headers, 'x-arctic-hop': again }, body), body }), {
       status: 401,
       body: { error: /cannot be replayed/ },
     });
@@ -51,16 +51,15 @@ t.test('a change is not served again after a restart', async (t) => {
   t.notOk(restarted.has({ ...hop, id: 'b', at: hop.at + 1_000 }, true));
 });
 
-t.test('from 1.8 on the signature covers the body and the headers', async (t) => {
-  const { send, identity, theirs, headersOf, runs } = await withBranch(t);
-  runs('v1.8.0');
+t.test('the signature covers the body and the headers', async (t) => {
+  const { send, identity, theirs, headersOf } = await withBranch(t);
   const raw = JSON.stringify({ target_peer_id: identity.peerId, name: 'signed' });
   const signed = () => {
     const headers = { ...headersOf('POST', PATH), 'idempotency-key': 'k' };
     return { ...headers, [PROOF_HEADER]: writeProof(theirs, headers, raw) };
   };
   const changed = {
-    'the old form': { raw, headers: headersOf('POST', PATH) },
+    'no proof': { raw, headers: headersOf('POST', PATH) },
     'another body': { raw: raw.replace('signed', 'other'), headers: signed() },
     'no body': { headers: signed() },
     'another key': { raw, headers: { ...signed(), 'idempotency-key': 'l' } },
@@ -70,17 +69,17 @@ t.test('from 1.8 on the signature covers the body and the headers', async (t) =>
   for (const [what, request] of Object.entries(changed))
     t.match(await send('POST', PATH, request), { status: 401 }, what);
   t.match(await send('POST', PATH, { raw, headers: signed() }), { status: 201 });
-  runs('v1.7.0');
-  t.match(await send('POST', PATH, { raw: '{}', headers: signed() }), { status: 401 }, 'whatever it states');
 });
 
 t.test("slow requests take no slot of the head office's", async (t) => {
-  const { send, token, identity, asBranch, headersOf, listening } = await withBranch(t);
+  const { send, token, identity, asBranch, headersOf, sign, listening } = await withBranch(t);
   const { body } = await asBranch('POST', PATH, { body: { target_peer_id: identity.peerId } });
   const path = `${PATH}/${body.id}/routes`;
   const { port } = await listening();
   const sockets = Array.from({ length: 12 }, () => {
-    const lines = Object.entries(headersOf('POST', path)).map(([name, value]) => `${name}: ${value}\r\n`);
+    const lines = Object.entries(sign(headersOf('POST', path))).map(
+      ([name, value]) => `${name}: ${value}\r\n`,
+    );
     const socket = connect(port, '127.0.0.1').on('error', () => {});
     socket.write(`POST ${path} HTTP/1.1\r\nhost: hq\r\n${lines.join('')}`);
     socket.write('content-type: application/json\r\ncontent-length: 9999\r\n\r\n ');
@@ -109,7 +108,7 @@ t.test('a site leaves services of the license, and imitates no name', async (t) 
 });
 
 t.test("a site's credential neither takes nor passes for a name of the cluster", async (t) => {
-  const { send, token, client, clock, log, identity, branch, theirs, headersOf } = await withBranch(t);
+  const { send, token, client, clock, log, identity, branch, theirs, headersOf, sign } = await withBranch(t);
   const ids = createIds({ clock, random });
   const [admin, monitor] = [newClientId(ids), newClientId(ids)];
   const [created] = log.read({ types: ['credential.created'] });
@@ -129,8 +128,11 @@ t.test("a site's credential neither takes nor passes for a name of the cluster",
       return { ...event, hash: prev_hash, signature: signTransaction(theirs, prev_hash) };
     });
   t.match(await log.writes.run(log.receiving(branch, theirs.publicKey, events)), { kind: 'appended' });
-  const headers = { ...headersOf('POST', PATH), 'x-arctic-site-client': admin };
-  await send('POST', PATH, { headers, body: { name: 'own', target_peer_id: identity.peerId } });
+  const body = { name: 'own', target_peer_id: identity.peerId };
+  await send('POST', PATH, {
+    headers: sign({ ...headersOf('POST', PATH), 'x-arctic-site-client': admin }, body),
+    body,
+  });
 
   const get = (path: string) => send('GET', path, { token });
   t.match((await get('/v1/history?of=own')).body.events, [{ actor_name: 'branch/first-admin' }]);

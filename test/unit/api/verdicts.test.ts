@@ -1,8 +1,7 @@
-/** Each way in which a service stops has a verdict, which an older agent's answer gives too. */
+/** Each way in which a service stops has a verdict. */
 import t from 'tap';
 import { Fold } from '../../../projections/fold.ts';
 import { rejectingServices } from '../../../projections/verdict/facts.ts';
-import { verdictIn } from '../../../projections/verdict/older.ts';
 import { joinVerdicts, verdictFrom } from '../../../projections/verdict/verdict.ts';
 import { servicesNow } from '../../../src/api/verdicts.ts';
 import { History, peer } from '../projections/history.ts';
@@ -38,13 +37,9 @@ for (const [cause, { removed, isClone = false }, fates] of [
       },
     });
     for (const [index, service] of views.services.list().entries()) {
-      const { verdict, status } = nowOf(service);
+      const { verdict } = nowOf(service);
       const traffic = fates[index];
       t.hasStrict(verdict, { traffic, cause, status: cause === null ? 'applied' : traffic });
-      t.strictSame(
-        verdictIn({ ...service, status, carried_by: null, tunnel: null, unreachable: null }, true, 'host-1'),
-        verdict,
-      );
     }
   });
 

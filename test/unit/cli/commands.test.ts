@@ -84,6 +84,7 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
         : { body: { services: [{ ...service, name: 'a-rather-long-service-name' }], next_cursor: null } },
     [`GET /v1/services/${SERVICE}`]: { body: service },
     'GET /v1/cluster/identity': { body: { peer_id: LOCAL } },
+    'GET /v1/hubs': { body: { uses: [], periods: [], transits: [] } },
   });
   writeConfig(home, [api.url]);
 
@@ -104,9 +105,8 @@ t.test('lists have the columns of the contract and fit 80 columns', async (t) =>
   t.match(piped.stdout, 'a-rather-long-service-name', 'nothing is cut in a pipe');
 
   const json = await home.run(['services', 'list', '--json']);
-  const [{ entry, verdict, ...first }] = JSON.parse(json.stdout);
+  const [{ entry, ...first }] = JSON.parse(json.stdout);
   t.same(first, service, 'the pages as one array');
-  t.match(verdict, { traffic: 'carried', status: 'pending' }, 'the verdict for an agent that sends none');
   t.match(entry, { name: 'london', is_local: true, state: { status: service.status } });
   const routes = await home.run(['routes', 'list', '--service', SERVICE, '-o', 'yaml']);
   t.same(parse(routes.stdout), service.routes);
@@ -172,6 +172,13 @@ t.test('credentials list names the host to which a credential is bound', async (
 t.test('services top compares two looks, and ends after one where nobody watches', async (t) => {
   let looks = 0;
   const [home, api] = await scene(t, {
+    'GET /v1/traffic/clients': {
+      body: {
+        clients_kept: 'kept',
+        clients: [],
+        services: [{ service_id: SERVICE, side: 'entry', download_mbps: 10, upload_mbps: 0.008 }],
+      },
+    },
     'GET /v1/traffic': () => {
       looks += 1;
       const side = { service_id: SERVICE, name: 'web', side: 'entry', active: 2, refused: 4, failed: 3 };
@@ -289,7 +296,11 @@ t.test('usage errors are one line and exit code 2', async (t) => {
 });
 
 t.test('what destroys needs --yes without a terminal', async (t) => {
-  const [home, api] = await scene(t, { [`DELETE /v1/peers/${OTHER}`]: { status: 204 } });
+  const [home, api] = await scene(t, {
+    [`DELETE /v1/peers/${OTHER}`]: {
+      body: { deleted: OTHER, revoked_credentials: [], kept_credential: null },
+    },
+  });
   writeConfig(home, [api.url]);
   const refused = await home.run(['peers', 'delete', OTHER]);
   t.equal(refused.code, 2);
@@ -395,3 +406,17 @@ t.test('a license root is made and issues a license that verifies', async (t) =>
     stderr: /^Error: \S+root\.pub is the public half .* root\.key\.\n$/,
   });
 });
+
+t.test(
+  'a request that an agent of another major version does not understand names both versions',
+  async (t) => {
+    const [home, api] = await scene(t, { 'GET /v1/cluster/identity': { body: { version: 'v1.9.0' } } });
+    writeConfig(home, [api.url]);
+    t.match(await home.run(['sites', 'list']), {
+      code: 1,
+      stderr: /runs Arctic 1\.x, and this CLI is version 2\.x/,
+    });
+    api.replies['GET /v1/cluster/identity'] = { body: { version: 'v2.9.0' } };
+    t.notMatch((await home.run(['sites', 'list'])).stderr, 'runs Arctic');
+  },
+);

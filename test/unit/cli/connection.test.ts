@@ -109,7 +109,7 @@ t.test('a certificate that is not trusted is said to be that, with the remedy', 
 t.test('what belongs to one host is asked of that host alone, however well another answers', async (t) => {
   const [home, paris] = await scene(t, {
     'GET /v1/services': { body: { services: [], next_cursor: null } },
-    'GET /v1/drift': { body: { drift: false, reconcilers: [] } },
+    'GET /v1/drift': { body: { host: 'london', drift: false, traffic: [], reconcilers: [] } },
   });
   writeConfig(home, ['http://127.0.0.1:9'], '', [paris.url]);
   const shared = await home.run(['services', 'list']);

@@ -3,7 +3,6 @@ import t, { type Test } from 'tap';
 import { flagLetters } from '../../../cli/parse/service-settings.ts';
 import { GROUPS } from '../../../cli/table.ts';
 import { createHarness } from '../api/harness.ts';
-import { startFakeApi } from './fake-api.ts';
 import { createHome, type RunOptions } from './run-cli.ts';
 
 t.setTimeout(180_000);
@@ -213,21 +212,6 @@ t.test('routes list tells unused routes from unknown ones', async (t) => {
     stderr: /No route is known to be unused for 90 days/,
   });
   t.equal((await run('routes list --unused 90')).code, 2);
-});
-
-t.test('an older agent makes no change for --dry-run, and every change without it', async (t) => {
-  const service = 'svc_01JD0000000000000000000000';
-  const path = `/v1/services/${service}/routes/1`;
-  const api = await startFakeApi({ [`DELETE ${path}`]: { status: 204 } });
-  const home = createHome();
-  t.teardown(() => api.close().then(home.remove));
-  const run = (flag: string) =>
-    home.run(['routes', 'delete', '1', '--service', service, flag], {
-      env: { ARCTIC_URL: api.url, ARCTIC_TOKEN: 'token' },
-    });
-  t.match(await run('--dry-run'), { code: 1, stderr: /needs v1\.8\.0 or later, .* Nothing was changed/ });
-  t.notOk(api.asked.some((one) => one.path === path));
-  t.match(await run('--yes'), { code: 0, stdout: /deleted/, stderr: /^$/ });
 });
 
 t.test('reject in one direction names the bypass of the other', async (t) => {

@@ -175,7 +175,14 @@ t.test('drift --at exits 0 when all matched then', async (t) => {
   };
   const [home, api] = await scene(t, {
     'GET /v1/drift': {
-      body: { at, position: 9, drift: false, reconcilers: [{ reconciler: 'firewall', ...matched }] },
+      body: {
+        host: 'london',
+        traffic: [],
+        at,
+        position: 9,
+        drift: false,
+        reconcilers: [{ reconciler: 'firewall', ...matched }],
+      },
     },
   });
   writeConfig(home, [api.url]);
@@ -204,7 +211,12 @@ t.test('drift exits 7 when the kernel differs, and says since when', async (t) =
   const since = { ...newer, exact: true, reason: null };
   const [home, api] = await scene(t, {
     'GET /v1/drift': {
-      body: { drift: true, reconcilers: [{ reconciler: 'firewall', since, differences }] },
+      body: {
+        host: 'london',
+        traffic: [],
+        drift: true,
+        reconcilers: [{ reconciler: 'firewall', since, differences }],
+      },
     },
   });
   writeConfig(home, [api.url]);
@@ -228,6 +240,7 @@ firewall: 3 differences
     desired:  present
     observed: nothing
     repair waits until 05:53:14 UTC: undone 6 times, last by an unknown program
+traffic: no difference
 `,
   );
 });

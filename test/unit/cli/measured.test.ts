@@ -1,9 +1,8 @@
-/** `history`, `usage` and `services top` on the answers of agents that are new, old, silent or have gaps. */
+/** `history`, `usage` and `services top` on the answers of agents that are silent or have gaps. */
 import t, { type Test } from 'tap';
 import type { Asked, Replies, Reply } from './fake-api.ts';
 import { LOCAL, OTHER, peers, SERVICE, scene, service } from './scene.ts';
 
-const OLD: Reply = { status: 404, body: { code: 'NOT_FOUND', error: 'there is no GET /v1/x.' } };
 const SILENT: Reply = { status: 502, body: { code: 'PEER_UNREACHABLE', error: 'it timed out.' } };
 const isFar = ({ headers }: Asked): boolean => headers['x-arctic-peer'] === OTHER;
 
@@ -12,6 +11,8 @@ async function cluster(t: Test, replies: Replies) {
   const [home, api] = await scene(t, {
     'GET /v1/cluster/identity': { body: { peer_id: LOCAL } },
     'GET /v1/cluster/status': { body: { peers } },
+    'GET /v1/hubs': { body: { uses: [], periods: [], transits: [] } },
+    'GET /v1/history/outline': { body: { roster: { members: [], services: [] } } },
     'GET /v1/peers': { body: { peers } },
     'GET /v1/services': {
       body: { services: [{ ...service, source_peer_id: OTHER, target_peer_id: LOCAL }] },
@@ -49,6 +50,7 @@ t.test('history says why a service was slow', async (t) => {
     access: [],
     access_count: 0,
     periods: [],
+    period_count: 0,
     entries: [paris],
     exits: [london],
   };
@@ -93,7 +95,7 @@ t.test('history says why a service was slow', async (t) => {
         conditions: [isFar(asked) ? standing : warning],
       },
     }),
-    'GET /v1/measurements': (asked) => (isFar(asked) ? { body: measurement } : OLD),
+    'GET /v1/measurements': (asked) => (isFar(asked) ? { body: measurement } : SILENT),
   });
   const ask = (...argv: string[]) => run('history', 'web', ...argv);
   const at = ['--at', '2025-03-01 14:00'];
@@ -121,7 +123,6 @@ t.test('history says why a service was slow', async (t) => {
     t.match(await ask(...argv), { code: 0, stdout: /^History of/ }, argv.join(' '));
 
   for (const [reply, says] of [
-    [OLD, /Unknown: +paris returned no measurements: the agent is older than 1\.7/],
     [SILENT, /Unknown: +paris returned no measurements: it timed out/],
     [
       { body: { ...measurement, measured_ms: 0 } },
@@ -159,7 +160,7 @@ t.test('usage', async (t) => {
     total,
   };
   const { api, run, query } = await cluster(t, {
-    'GET /v1/usage': (asked) => (isFar(asked) ? OLD : { body: usage }),
+    'GET /v1/usage': (asked) => (isFar(asked) ? SILENT : { body: usage }),
   });
   t.equal(
     (await run('usage', '--by', 'day')).stdout,
@@ -173,8 +174,7 @@ On the link:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
 Incomplete:   the figures are missing for 1 d 0 h of this period
 `,
   );
-  t.match(await run('usage', '--all'), { code: 4, stdout: 'Usage of paris is unknown: the agent is older' });
-  t.match(await run('usage', '--peer', 'paris'), { code: 1, stderr: 'older than 1.7' });
+  t.match(await run('usage', '--all'), { code: 4, stdout: 'Usage of paris is unknown: it timed out' });
   t.match(await run('usage', '--by', 'day', '-o', 'csv'), {
     stdout: /"2025-03-02","","","","","","","","0"\r\n$/,
     stderr: 'on london, the figures are missing',
@@ -238,15 +238,13 @@ t.test('services top asks the entry for its clients', async (t) => {
     });
     return run('services', 'top', '--interval', '1');
   };
-  const [named, unnamed, old] = await Promise.all([
+  const [named, unnamed] = await Promise.all([
     top(t, now('entry', [rate(null, 1), rate('10.1.0.7', 40)])),
     top(t, now('entry', [], 'not_allowed')),
-    top(t, OLD),
   ]);
   t.match(named.stdout, /^web +exit .* 41 Mbit\/s +0 bit\/s/m, 'other protocols are in the rates');
   t.match(named, { stdout: /10\.1\.0\.7 +web +paris +40 Mbit\/s.*\n\(others\) +web/, stderr: /^$/ });
   t.match(unnamed, { code: 0, stdout: /\(all\) +web +paris +41 Mbit/, stderr: 'scope history.read' });
-  t.match(old, { code: 0, stderr: 'the clients at paris are unknown: the agent is older than 1.7' });
 });
 
 t.test('services flows lists the largest client first', async (t) => {

@@ -120,7 +120,7 @@ Incidents
   await t.test('names and filters', async (t) => {
     t.match(
       await good('events list --entity lab --actor network-team'),
-      /^ +\d+ {2}2026-03-02 12:00:00 UTC {2}sydney\/network-team {2}service lab created.*\n.*\n.*route 1 added to lab.*\n$/,
+      /^ +\d+ {2}2026-03-02 12:00:00 UTC {2}sydney\/network-team {2}service lab created.*\n.*\n.*\n.*route 1 added to lab.*\n$/,
     );
     const query = 'entity=lab&origin=sydney&actor=network-team&since=yesterday&until=2h';
     t.equal(

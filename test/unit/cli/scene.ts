@@ -2,6 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Test } from 'tap';
+import { verdictFrom } from '../../../projections/verdict/verdict.ts';
 import { type FakeApi, startFakeApi } from './fake-api.ts';
 import { createHome, type Home } from './run-cli.ts';
 
@@ -54,6 +55,11 @@ export const service = {
     firewall: applied,
     tproxy: applied,
   },
+  verdict: verdictFrom({
+    faults: [],
+    exits: { tcp: OTHER, tunnel: OTHER, fallback: null },
+    waits_for: 'iptun: waiting for a handshake',
+  }),
 };
 
 const endpointLines = (endpoints: readonly string[]): string =>

@@ -33,10 +33,8 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   writeFileSync(license, JSON.stringify(agent.license()));
   await good(`bootstrap --url http://127.0.0.1:${port} --license-file ${license} --name paris`);
   const update = 'peers update paris';
-  t.match((await run(`${update} --uplinks wan1`)).stderr, /peer paris runs 1\.5\.0, and v1\.7\.0 or later/);
   const record = (event: AnyNewEvent) =>
     agent.log.append([event], { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
-  record({ type: 'peer.updated', entity: agent.identity.peerId, data: { version: '1.7.0' } });
 
   for (const [flags, fault] of [
     ['--uplinks wan/1', /"wan\/1" is not an uplink/],
@@ -87,12 +85,10 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   t.equal(await undoneSince(clearedAt), "--uplinks ''");
 
   const old = agent.admit('rome');
-  agent.admit('milan');
+  const successor = agent.admit('milan');
   record({ type: 'peer.uplinks_set', entity: old, data: { uplinks: ['dsl'], standby_uplinks: [] } });
-  t.match(
-    (await run('peers replace rome milan --yes')).stderr,
-    'run: arctic peers update milan --uplinks dsl',
-  );
+  await good('peers replace rome milan --yes');
+  t.same(agent.views.peers.get(successor)?.uplinks, ['dsl']);
 
   await agent.measurements.start();
   readings.push({

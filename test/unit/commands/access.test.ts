@@ -53,7 +53,7 @@ t.test('a rule is stored in canonical form, and its number is never used again',
       reason: 'two lines',
     },
   ]);
-  t.equal(projections.digest(), digest, 'older members compare the same digest');
+  t.equal(projections.digest(), digest, 'members of 1.11 compare the same digest');
   t.ok(woken.has('firewall') && woken.has('tproxy') && woken.has('iptun'));
   woken.clear();
   remove(1);
@@ -64,7 +64,7 @@ t.test('a rule is stored in canonical form, and its number is never used again',
 });
 
 t.test('bad input is refused', async (t) => {
-  const { add, update, given, paris, runs } = createCluster(t);
+  const { add, update, given, paris } = createCluster(t);
   add('deny', 'paris rome', 'hq');
   const many = Array.from({ length: 65 }, (_, n) => `10.9.${n}.0/24`).join(' ');
   const cases = [
@@ -83,8 +83,6 @@ t.test('bad input is refused', async (t) => {
   t.throws(() => add('allow', 'paris', 'all', {}, { as: paris }), { code: 'FORBIDDEN' });
   update('rome', { name: 'internet' });
   t.throws(() => add('deny', 'paris', 'internet'), /ambiguous/);
-  runs(paris, '1.10.0');
-  t.throws(() => add('deny', 'paris', 'all'), /peer paris runs 1.10.0/);
   given(...Array.from({ length: MAX_ACCESS_RULES - 1 }, (_, n) => ruleAdded(`rule_${n}`, n + 2, GUESTS)));
   t.throws(() => add('deny', 'paris', 'all'), /maximum of 2000/);
 });
@@ -108,22 +106,6 @@ t.test('rules of a partition merge in any order, and a shared number is ambiguou
   t.equal(requireRule(views, String(2 ** 32 + 1)).key, 'rule_B');
   t.equal(remove(2).length, 2, 'an equal rule would keep it in force');
   t.throws(() => remove(1), { code: 'AMBIGUOUS' });
-});
-
-t.test('an old agent becomes no entry or exit while there are rules', async (t) => {
-  const { add, admit, invite, change, runs, service, views, hq, paris } = createCluster(t);
-  const old = admit('old', invite({ site: false }));
-  add('deny', 'paris', 'rome');
-  const refusal = /enforces access rule 1\): peer (old|oslo) runs 1.10.0/;
-  const { id } = service('paris-hq');
-  t.throws(() => change({ kind: 'create_service', settings: { target_peer_id: old }, routes: [] }), refusal);
-  t.throws(() => change({ kind: 'update_service', id, settings: { fallback_peer_ids: [old] } }), refusal);
-  t.throws(() => admit('oslo'), refusal);
-  t.throws(() => admit('oslo', invite({ replaces: paris })), refusal);
-  t.strictSame(accessFacts(views).tooOld, []);
-  runs(paris, '1.10.0');
-  t.strictSame(accessFacts(views).tooOld, ['paris']);
-  t.doesNotThrow(() => change({ kind: 'update_service', id, settings: { target_peer_id: hq, name: 'up' } }));
 });
 
 t.test('a deleted site stays denied', async (t) => {

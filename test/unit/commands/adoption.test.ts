@@ -13,7 +13,6 @@ const peer = (more: Partial<PeerView> = {}) =>
     address: `${OWN}:8080`,
     endpoints: [`https://${OWN}:8080`],
     membership: 'member',
-    agent_version: '1.6.0',
     ...more,
   }) as PeerView;
 const ADOPTED = peer({ address: `${NAT}:8080`, inside_address: `${OWN}:8080` });
@@ -21,7 +20,7 @@ const ADOPTED = peer({ address: `${NAT}:8080`, inside_address: `${OWN}:8080` });
 /** A host with a leading `-` is the word of a member that is silent now. */
 function after(self: PeerView, hosts: readonly string[], more: Partial<Surroundings> = {}): PeerView {
   const sightings = hosts.map((host) => ({ host: host.replace('-', ''), isCurrent: !host.startsWith('-') }));
-  const around = { peers: [self], sightings, isOwn: (host: string) => host === OWN, uplink: OWN, ...more };
+  const around = { sightings, isOwn: (host: string) => host === OWN, uplink: OWN, ...more };
   const [update, beside] = decideAdoption(self, around);
   if (update?.type !== 'peer.updated') return self;
   const { address = '', endpoints = [] } = update.data;
@@ -64,7 +63,6 @@ t.test('the address stays', async (t) => {
   stays('without a proof', peer(), [`-${NAT}`]);
   stays('for a second address of the host', peer(), [OTHER], { isOwn: () => true });
   stays('if it is a name', peer({ address: 'site.example:8080' }), [NAT]);
-  stays('beside an older member', peer(), [NAT], { peers: [peer({ agent_version: '1.5.0' })] });
   stays('while one member reaches it', ADOPTED, [OTHER, NAT, OWN]);
   stays('while the member that needs it is away', ADOPTED, [OWN, `-${NAT}`]);
 });
@@ -105,16 +103,14 @@ t.test('only a hint that cannot be the recorded address contradicts it', async (
 });
 
 t.test('traffic goes to the announced ports, and follows gossip to the private address', async (t) => {
-  const own = { tproxy_port: 1, tunnel_port: 2 };
   const dataEndpointOf = (...given: Parameters<typeof dataEndpointsOf>) => dataEndpointsOf(...given)[0];
-  t.same(dataEndpointOf(peer({ tunnel_port: 7 }), own), { host: OWN, tproxy_port: 61_000, tunnel_port: 7 });
-  t.same(dataEndpointOf(peer({ agent_version: '1.5.0' }), own), { host: OWN, ...own });
+  t.same(dataEndpointOf(peer({ tunnel_port: 7 })), { host: OWN, tproxy_port: 61_000, tunnel_port: 7 });
   const forwarded = { ...ADOPTED, tproxy_port: 443, inside_tproxy_port: 62_000 };
-  t.match(dataEndpointOf(forwarded, own, `https://${OWN}:8080`), { host: OWN, tproxy_port: 62_000 });
-  t.equal(dataEndpointOf(ADOPTED, own, 'https://proxy.example:8080')?.host, NAT);
+  t.match(dataEndpointOf(forwarded, `https://${OWN}:8080`), { host: OWN, tproxy_port: 62_000 });
+  t.equal(dataEndpointOf(ADOPTED, 'https://proxy.example:8080')?.host, NAT);
   const endpoints = [`https://${OWN}:8080`, 'https://[fd00::1]', 'http://proxy.example'];
   t.same(
-    dataEndpointsOf({ ...forwarded, endpoints }, own).map((at) => `${at.host} ${at.tproxy_port}`),
+    dataEndpointsOf({ ...forwarded, endpoints }).map((at) => `${at.host} ${at.tproxy_port}`),
     [`${NAT} 443`, `${OWN} 62000`, 'fd00::1 443', 'proxy.example 443'],
     "gossip's endpoints follow",
   );

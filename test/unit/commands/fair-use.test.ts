@@ -65,28 +65,6 @@ t.test('a stored direct has no effect beside --no-standby, except on the digest'
   t.equal(digestWith('service.standby_use_set'), digestWith('service.unknown_to_older_agents'));
 });
 
-t.test('an end that is too old is named', async (t) => {
-  const old = (sites: Sites) => sites.runs(SECOND, '1.8.0');
-  for (const [set, change, title] of [
-    [LOW, { traffic_class: 'low' }, 'traffic classes'],
-    [NO_STANDBY, { use_standby: false }, 'services that avoid standby uplinks'],
-  ] as const) {
-    const refusal = `cannot use ${title}: peer host-2 runs 1.8.0`;
-    t.match(
-      answerTo(() => update(change)(withWeb(old))),
-      ALLOWED,
-    );
-    t.match(
-      answerTo(() => create({ ...change, target_peer_id: SECOND })(withWeb(old))),
-      refusal,
-    );
-    t.match(
-      answerTo(() => update({ fallback_peer_ids: [SECOND] })(withWeb(old, set))),
-      refusal,
-    );
-  }
-});
-
 t.test('the reverse service inherits both settings', async (t) => {
   t.has(written(reverse(withWeb(LOW, NO_STANDBY))), {
     traffic_class: 'low',

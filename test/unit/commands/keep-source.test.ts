@@ -7,7 +7,7 @@ import { decideUpdatePeer } from '../../../src/commands/peers.ts';
 import { decideRepeats, restrictionsIn } from '../../../src/commands/repeats.ts';
 import { decideHandOver } from '../../../src/commands/replace.ts';
 import { decideReverseService } from '../../../src/commands/reverse.ts';
-import { decideCreateService, decideUpdateService } from '../../../src/commands/services.ts';
+import { decideCreateService } from '../../../src/commands/services.ts';
 import { requireOwnFacts, requiringSiteRights } from '../../../src/commands/site-rights.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { id, peer } from '../projections/history.ts';
@@ -74,20 +74,6 @@ t.test('a decision refuses what the exit would drop', async (t) => {
     [
       /10.1.0.0\/16 of host-2 overlaps 10.1.0.0\/24 of host-3/,
       create(withVoice((sites) => grant(sites, SECOND, '10.1.0.0/16'))),
-    ],
-    [
-      /host-2.*1\.9\.0|1\.9\.0.*host-2/,
-      create(withVoice((sites) => [granted(sites), sites.runs(SECOND, '1.8.0')])),
-    ],
-    [
-      /host-2.*1\.9\.0|1\.9\.0.*host-2/,
-      () =>
-        decideUpdateService(
-          withVoice((sites) => sites.runs(SECOND, '1.8.0')),
-          VOICE,
-          { fallback_peer_ids: [SECOND] },
-          AT_HQ,
-        ),
     ],
     [/overlaps/, update(SHOP, '10.5.0.0/25')],
     [/overlaps/, update(HQ, '10.1.0.0/24')],

@@ -3,7 +3,6 @@ import { deepStrictEqual, ok } from 'node:assert/strict';
 import t from 'tap';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { Fold } from '../../../projections/fold.ts';
-import { ignoredRoutes } from '../../../projections/narrowed-routes.ts';
 import type { Views } from '../../../projections/views.ts';
 import { type Change, decideChanges } from '../../../src/commands/changes.ts';
 import type { DecisionContext } from '../../../src/commands/decision.ts';
@@ -104,30 +103,6 @@ t.test('a route is replaced only when it becomes narrowed or plain', async (t) =
   );
 });
 
-t.test('an older entry or exit is refused by name', async (t) => {
-  for (const settings of [
-    { source_peer_id: peer(4) },
-    { target_peer_id: peer(4) },
-    { fallback_peer_ids: [peer(4)] },
-  ]) {
-    const move: Change = { kind: 'update_service', id: WEB, settings };
-    const narrowed = add({ ...NET, protocol: 'udp', include_local: true });
-    const { history, change, views } = cluster();
-    history.add(peer(4), 'peer.updated', peer(4), { version: '1.5.0' });
-    t.throws(() => change(move, narrowed), /ports or exceptions: peer host-4 runs 1.5.0/);
-    t.throws(() => change(move, add(NET), update(1, { ports: '22' })), /peer host-4 runs 1.5.0/);
-    t.throws(() => change(narrowed, move), /ports or exceptions \(web\/1\): peer host-4 runs 1.5.0/);
-    change(narrowed);
-    t.strictSame(ignoredRoutes(views()), []);
-    history.add(peer(2), 'peer.updated', peer(2), { version: '1.5.0' });
-    t.strictSame(ignoredRoutes(views()), [{ peer: 'host-2', routes: 'web/1' }]);
-    t.ok(
-      change({ kind: 'update_service', id: WEB, settings: { target_peer_id: peer(3) } }),
-      'the way out stays open',
-    );
-  }
-});
-
 const anySettings = fc.record(
   {
     priority: fc.integer({ min: 1, max: 3 }),
@@ -210,12 +185,11 @@ t.test('an event with a bad choice adds no route', async (t) => {
   t.strictSame(routes(), []);
 });
 
-t.test("only a new summary at a current entry excludes the site's networks", async (t) => {
+t.test("only a new summary excludes the site's networks", async (t) => {
   const { history, change, routes } = cluster();
   const to = (dest_cidr: string, more = {}) => ({ priority: 1, dest_cidr, ...more });
   history.add(peer(1), 'peer.client_networks_set', peer(1), { client_networks: ['10.1.20.0/24'] });
-  change(add(to('10.0.0.0/8')));
-  history.add(peer(1), 'peer.updated', peer(1), { version: '1.10.0' });
+  change(add(to('10.0.0.0/8', { include_site: null })));
   change(add(NET, to('10.1.0.0/16'), to('::/0'), to('0.0.0.0/0', { include_local: true })));
   change(update(1, { priority: 2, include_local: false }));
   const settings = () => routes().map(({ include_site }) => include_site);

@@ -127,7 +127,6 @@ t.test('an invitation lets a branch name free private networks, once', async (t)
     () => join(admit('lyon', invite({ client_networks: [VOICE] })), VOICE, ROME),
     /only the networks of its invitation/,
   );
-  t.throws(() => join(admit('old', invite(), '1.9.0'), ROME), /peer old runs 1\.9\.0/);
   const late = admit('late');
   clock.advance(2 * 86_400_000);
   t.throws(() => join(late, ROME), /has no invitation/);
@@ -343,14 +342,10 @@ t.test('the exceptions for a thousand networks fit the engines, and take no publ
 });
 
 t.test('only the hub may have no network', async (t) => {
-  const { hq, views, given, admit, invite, join, branch, update, change, destinations } = createOffices(t);
-  const runs = (entity, version) => given({ type: 'peer.updated', entity, data: { version } });
-  const paris = branch('paris', PARIS);
-  t.throws(() => update('hq', { networks: [] }), /peer paris runs 1.10.0/);
-  runs(paris, '1.11.0');
+  const { hq, views, branch, update, change, destinations } = createOffices(t);
+  branch('paris', PARIS);
   update('hq', { networks: [] });
-  t.throws(() => branch('oslo', VOICE), /peer oslo runs 1.10.0/);
-  join(admit('rome', invite(), '1.11.0'), ROME);
+  branch('rome', ROME);
   t.has(destinations(), { 'paris-hq': ROME, 'first-rome': ROME });
   t.same(views.peers.get(hq).client_networks ?? [], []);
   t.throws(() => update('paris', { networks: [] }), /unless it is the hub/);
@@ -584,9 +579,7 @@ t.test('a network moves between sites in one transaction', async (t) => {
 });
 
 t.test('neither a local network nor a stray packet on the uplink is advised', async (t) => {
-  const { hq, views, branch, admit, invite, join, update, service } = createOffices(t);
-  branch('old', ROME);
-  t.throws(() => update('old', { local_networks: [VOICE] }), /peer old runs 1\.10\.0/);
+  const { hq, views, admit, invite, join, update, service } = createOffices(t);
   const paris = admit('paris', invite(), '1.11.0');
   join(paris, PARIS);
   const networks = [
@@ -607,7 +600,7 @@ t.test('neither a local network nor a stray packet on the uplink is advised', as
   t.strictSame(advised(), [[], []]);
   t.throws(() => update('paris', { add_local_networks: ['10.1.0.0/25'] }), /cannot be local/);
   update('paris', { add_networks: [VOICE] });
-  t.equal(views.sites().all[2].local_networks, undefined, 'a connected network is no longer local');
+  t.equal(views.sites().all[1].local_networks, undefined, 'a connected network is no longer local');
 });
 
 t.test('the history says when a former network was blocked, and when it was bypassed', async (t) => {

@@ -4,7 +4,6 @@ import {
   decideInvitePeer,
   decideLeave,
   decideRemovePeer,
-  decideUpdatePeer,
   type PeerCandidate,
 } from '../../../src/commands/peers.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
@@ -13,7 +12,6 @@ import { createIds } from '../../../src/vocabulary/ids.ts';
 import { newIdentity, random, TestClock } from '../local-peer.ts';
 import { given, id, peer } from '../projections/history.ts';
 import { createGiven } from './given.ts';
-import { ALLOWED, AT_HQ, answerTo, HQ, SECOND, SHOP, viewsOfSites } from './sites.ts';
 
 const candidate = (identity: Identity, more: Partial<PeerCandidate> = {}): PeerCandidate => ({
   peer_id: identity.peerId,
@@ -187,19 +185,4 @@ t.test('what was made on the host of a removed peer opens nothing any more', asy
     t.equal(result.kept, id('cli', 3), 'but for the one that is used to remove it');
     t.match(remove(null), { events: { length: 5 }, result: { kept: null } });
   });
-});
-
-t.test("a peer's port needs the version of its entries, and its uplinks need its own", async (t) => {
-  for (const [old, command, answer] of [
-    [SHOP, { tproxy_port: 7_000 }, /peer host-3 runs 1.5.0/],
-    [SECOND, { tproxy_port: 7_000 }, ALLOWED],
-    [HQ, { tproxy_port: 7_000 }, ALLOWED],
-    [SECOND, { uplinks: ['wan0'] }, /peer host-2 runs 1.5.0/],
-  ] as const) {
-    const views = viewsOfSites((sites) => [sites.service(HQ, 1, SHOP, SECOND), sites.runs(old, '1.5.0')]);
-    t.match(
-      answerTo(() => decideUpdatePeer(views, SECOND, command, AT_HQ)),
-      answer,
-    );
-  }
 });

@@ -17,8 +17,6 @@ type Setup = (sites: Sites) => unknown;
 const LIMITED = { role: 'limited' } as const;
 
 const asIs: Setup = () => {};
-const withLock: Setup = (sites) =>
-  sites.add(HQ, 'service.lock_set', sites.service(HQ, 1, SHOP, HQ), { locked: true });
 const leaving = (member: PeerId) => (sites: Sites) =>
   sites.add(member, 'peer.left', member, { peer_id: member });
 
@@ -27,13 +25,9 @@ function changeRole(setup: Setup, member: PeerId, command: RoleCommand) {
   return roleEvents(views, requirePeer(views, member), command, AT_HQ);
 }
 
-t.test('a limit needs another full member, and asks only the versions of those', async (t) => {
-  const fourth = (sites: Sites) => sites.member(4);
+t.test('a limit needs another full member', async (t) => {
   const cases: Record<string, readonly [Setup, PeerId, RegExp]> = {
-    'an old full member': [fourth, SECOND, /peer host-4 runs 1.4.0/],
-    'an old limited member': [(sites) => sites.runs(SHOP, '1.4.0'), SECOND, ALLOWED],
-    'an old former member': [(sites) => leaving(fourth(sites))(sites), SECOND, ALLOWED],
-    'an outdated version of this agent': [(sites) => sites.runs(HQ, '1.4.0'), SECOND, ALLOWED],
+    'another full member': [asIs, SECOND, ALLOWED],
     'this agent': [asIs, HQ, /an agent cannot give itself that role/],
     'the last full member': [(sites) => sites.limit(SECOND), HQ, /it is the last full member/],
     "a credential of this agent's": [(sites) => sites.credential(HQ, 1, 'a'), SECOND, ALLOWED],
@@ -76,11 +70,7 @@ t.test('a role or reach is written only when it changes, or when the limit is du
     message: /'reach' setting .* applies only to a limited member/,
     details: [{ pointer: '/reach' }],
   });
-  t.match(
-    changeRole((sites) => sites.runs(SHOP, '1.7.0'), SHOP, { role: 'full' }),
-    [{ type: 'peer.raised', data: { last_seq: 4 } }],
-    'without locks an older agent may become full',
-  );
+  t.match(changeRole(asIs, SHOP, { role: 'full' }), [{ type: 'peer.raised', data: { last_seq: 3 } }]);
 });
 
 t.test('a limited member cannot make its raise too large by accepting invented limits', async (t) => {
@@ -138,13 +128,11 @@ const NEWCOMER = {
   consent: undefined,
 };
 
-t.test('a newcomer is not its own successor, and a full one must know the locks', async (t) => {
+t.test('a newcomer is not its own successor', async (t) => {
   const admit = (setup: Setup, terms: object) =>
     answerTo(() => decideAdmitOnTerms(viewsOfSites(setup), NEWCOMER, terms, AT_HQ));
   t.match(admit(asIs, { replaces: NEWCOMER.peer_id }), /cannot replace itself/);
   t.match(admit(asIs, {}), ALLOWED);
-  t.match(admit(withLock, {}), `locked services: peer ${NEWCOMER.peer_id} runs 1.7.0`);
-  t.match(admit(withLock, { reach: [] }), ALLOWED);
 });
 
 t.test("a limited newcomer's name passes for no other member or actor", async (t) => {

@@ -1,8 +1,6 @@
 import t from 'tap';
-import type { Client } from '../../../cli/client/client.ts';
 import { readState } from '../../../cli/compose/cluster-state.ts';
-import { changesNewestFirst, wantedPast } from '../../../cli/compose/past.ts';
-import { Refusal } from '../../../cli/failure.ts';
+import { wantedPast } from '../../../cli/compose/past.ts';
 import { createHarness } from '../api/harness.ts';
 
 t.test('a rollback needs only the peers that it would write to be members', async (t) => {
@@ -23,24 +21,4 @@ t.test('a rollback needs only the peers that it would write to be members', asyn
     /no longer a member/,
     'and so does a fallback exit',
   );
-});
-
-t.test('an agent of 1.7 is asked for every type of change that it knows', async (t) => {
-  let accepted: readonly string[] = [];
-  const client = {
-    pages(_path: string, _list: string, { type }: { type: string }) {
-      if (type.includes('service.lock_set'))
-        throw Object.assign(Object.create(Refusal.prototype), { status: 400 });
-      accepted = type.split(',');
-      return [];
-    },
-  };
-  await changesNewestFirst(client as unknown as Client).next();
-  for (const type of [
-    'service.fallbacks_set',
-    'route.include_local_set',
-    'route.choice_set',
-    'peer.uplinks_set',
-  ])
-    t.ok(accepted.includes(type), type);
 });

@@ -71,7 +71,7 @@ t.test('a consequence is not shown beside its cause', async (t) => {
     codes(peer({ state: 'unreachable', tried: { ...PEER.tried, api: 'refused', carrier: 'refused' } })),
     ['peer-unreachable'],
   );
-  const other = { ...PEER, name: 'paris', tried: { ...PEER.tried, carrier: 'refused' } };
+  const other = { ...PEER, name: 'paris', isCutOff: true, tried: { ...PEER.tried, carrier: 'refused' } };
   t.same(
     codes({ peers: [{ ...PEER, state: 'unreachable' }, other] }),
     ['peer-unreachable', 'peer-carrier-closed'],
@@ -91,10 +91,9 @@ t.test("a closed carrier port is only a note while links can use the API's port"
   const tried = { ...PEER.tried, carrier: 'connection timeout' };
   const severityOf = (facts: Partial<Facts>) =>
     evaluate({ ...WELL, ...facts }).findings.find(({ code }) => code === 'peer-carrier-closed')?.severity;
-  t.equal(severityOf(peer({ version: '1.8.0', isMissed: true, tried })), 'info');
-  t.equal(severityOf(peer({ version: '1.7.0', isMissed: true, tried })), 'critical');
+  t.equal(severityOf(peer({ isMissed: true, tried })), 'info');
   for (const isMissed of [true, false])
-    t.equal(severityOf(peer({ version: '1.8.0', isMissed, isCutOff: true, tried })), 'critical');
+    t.equal(severityOf(peer({ isMissed, isCutOff: true, tried })), 'critical');
 });
 
 t.test('a host that was bootstrapped again is left alone: its old peer is what has to go', async (t) => {

@@ -9,7 +9,6 @@ import { retiredWordsIn } from '../../../ops/docs/retired-words.ts';
 import { evaluate } from '../../../src/health/evaluate.ts';
 import type { Facts } from '../../../src/health/facts.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
-import { remedyText, stepsOf } from '../../../src/vocabulary/remedy.ts';
 
 const findingsOn = (host: Partial<Facts>) =>
   CONDITIONS.flatMap((condition) =>
@@ -169,23 +168,16 @@ t.test("in a container, no step controls the agent's unit", async (t) => {
   );
 });
 
-t.test('the remedy of an older agent stays as it is', async (t) => {
-  const remedy = "Run 'arctic cluster close' to require invitations.";
-  t.equal(remedyText(stepsOf({ remedy })), remedy);
-});
-
 t.test('the page of conditions has an anchor for each code', async (t) => {
   const page = readFileSync(new URL('../../../ops/docs/conditions.md', import.meta.url), 'utf8');
   const headings = [...page.matchAll(/^### (.+)$/gm)].map(([, code]) => code);
   t.same(headings.sort(), CONDITIONS.map(({ code }) => code).sort());
 });
 
-t.test('a branch that takes no hint is upgraded first', async (t) => {
+t.test('a full member that has moved gives its address to a branch', async (t) => {
   const ownRole = { ...WELL.ownRole, name: 'hq', otherLimited: [PEER.name] };
-  const stepFor = (version: string) =>
-    evaluate({ ...WELL, ownRole, ...peer({ state: 'unreachable', version }) }).findings[0]?.steps.find(
-      ({ command }) => command === 'arctic peers update hq --address HOST:PORT',
-    );
-  t.match(stepFor('v1.10.0'), { host: PEER.name, text: /upgrade/ });
-  t.match(stepFor('v1.11.0'), { host: PEER.name, text: /address, give it to/ });
+  const step = evaluate({ ...WELL, ownRole, ...peer({ state: 'unreachable' }) }).findings[0]?.steps.find(
+    ({ command }) => command === 'arctic peers update hq --address HOST:PORT',
+  );
+  t.match(step, { host: PEER.name, text: /address, give it to/ });
 });

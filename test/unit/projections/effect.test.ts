@@ -9,7 +9,7 @@ import { effectOf, LIMITS, type Networks } from '../../../projections/effect/eff
 import { routingOf } from '../../../projections/effect/routing.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createProjections } from '../../../projections/runner.ts';
-import { choiceData } from '../../../src/commands/narrowed-routes.ts';
+import { choiceData } from '../../../src/commands/route-choice.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import type { PeerId } from '../../../src/vocabulary/brand.ts';

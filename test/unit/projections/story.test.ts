@@ -391,7 +391,10 @@ t.test('the ends of a service overrule a member that cannot read its routes', as
 });
 
 t.test('every problem in the table exists, and none explains one that precedes it', async (t) => {
-  const onlyInStoredHistory = ['peer-ignores-invitations', 'license-suspended'];
+  const onlyInStoredHistory = [
+    ...['invitations', 'locks', 'roles', 'access-rules', 'routes'].map((what) => `peer-ignores-${what}`),
+    ...['license-suspended', 'removal-not-final', 'uplink-ignored'],
+  ];
   const known = [...Object.keys(CAUSES), ...CONDITIONS.map(({ code }) => code), ...onlyInStoredHistory];
   t.same(
     Object.keys(PROBLEMS).filter((code) => !known.includes(code)),
