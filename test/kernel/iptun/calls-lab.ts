@@ -182,6 +182,7 @@ export async function makeCallsLab(t: Test, shape: Shape) {
     look: () => tell('look'),
     payload: async (host: Gateway) =>
       (await hosts.get(host)?.call({ verb: 'payload' })) as readonly UsageRow[],
+    openers: (host: Gateway) => hosts.get(host)?.call({ verb: 'openers' }),
     ip: (host: Gateway, ...argv: string[]) => spaces[host].exec('ip', ...argv),
     conntrack: (host: Gateway, ...argv: string[]) => spaces[host].exec('conntrack', ...argv),
     setTimeouts: (host: Gateway, seconds: number) =>

@@ -51,6 +51,7 @@ export type HostCall =
   /** Of the last pass. */
   | { readonly verb: 'problems' }
   | { readonly verb: 'serviceStatus'; readonly service: string }
+  | { readonly verb: 'openers' }
   | { readonly verb: 'cleanup'; readonly scope: 'shutdown' | 'all' }
   | { readonly verb: 'stop' };
 
@@ -74,13 +75,22 @@ let engine: TunnelEngine | undefined;
 let desired: DesiredTunnels | undefined;
 let endpoint: string | Readonly<Record<string, string>> = '';
 const memory = new Map<string, string>();
+/** The flows whose opener the sweep of conntrack has given to the engine. */
+let openers = 0;
 let reconciler: ReturnType<typeof createIptunReconciler> | undefined;
 
 function requireReconciler(firewallOwner = false): ReturnType<typeof createIptunReconciler> {
   if (engine === undefined) throw new Error('the engine is not started');
+  const { noteOpener } = engine;
   reconciler ??= createIptunReconciler({
     kernel,
-    engine,
+    engine: {
+      ...engine,
+      noteOpener(...flow) {
+        noteOpener(...flow);
+        openers += 1;
+      },
+    },
     clock: systemClock,
     firewallOwner,
     desired: () => desired ?? raise('nothing is desired yet'),
@@ -194,6 +204,8 @@ async function answer(call: HostCall): Promise<unknown> {
       problems = plan.differences.length > 0 ? await one.apply(plan) : [];
       return plan.differences.map((difference) => difference.item);
     }
+    case 'openers':
+      return openers;
     case 'problems':
       return problems;
     case 'serviceStatus':

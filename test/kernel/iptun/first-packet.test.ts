@@ -211,6 +211,8 @@ t.test('a call counts for its own service when a restarted entry hears the serve
   t.strictSame(await exchangeUntil(lab, 'call', CALL_PACKETS, 0), 'right');
   await lab.kill('entry');
   await lab.start('entry');
+  // A sweep in the background tells the engine which end has opened each flow. Earlier packets count for their sender's service.
+  await eventually('the sweep ends', async () => (await lab.openers('entry')) >= CALL_PACKETS / 2);
   // Only these flows' ports show which end is the server. The entry may hear any packet of a burst first.
   const heard = new Set<string>();
   for (const until = performance.now() + DEADLINE_MS; heard.size < 2 && performance.now() < until;)
