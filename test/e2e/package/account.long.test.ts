@@ -1,19 +1,16 @@
-/** The agent's own user, from 1.7.0 and back under traffic: by package on the entry, by a tarball in /root on the exit. */
-import { appendFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+/** The agent's own user: by package on the entry, by a tarball in /root on the exit. */
 import t from 'tap';
 import { eventually } from '../scenes/cluster.ts';
 import type { Machine } from './machine.ts';
-import { cloneBinaries, packRelease, variantOf } from './releases.ts';
+import { cloneBinaries, variantOf } from './releases.ts';
 import { APT, agentPid, agentVersion, createSite } from './site.ts';
 
-const RELEASED = { deb: '/mnt/arctic_1.7.0_amd64.deb', directory: '/opt/arctic-1.7.0-linux-x64' };
 const CERTIFICATE = `mkdir -p -m 700 /root/tls; cd /root/tls; name=$(date +%s%N)
   openssl req -x509 -newkey ed25519 -nodes -keyout $name.key -out $name.crt -subj /CN=$name 2>/dev/null
   ln -sf $name.key key; ln -sf $name.crt crt; echo $name`;
 const SERVED = 'openssl s_client -connect 127.0.0.1:8080 </dev/null 2>/dev/null | grep ^subject';
 const LEFTOVERS = `find /etc/arctic /opt/tillered /srv /etc/systemd/system /run/arctic 2>/dev/null \\
-  ! -user root -o -name 'older-agent*' -o -name 'API_TLS*' -o -name guard -o -name guard.json -type l || true`;
+  ! -user root -o -name 'API_TLS*' -o -name guard -o -name guard.json -type l || true`;
 const SAVED =
   'until find -L /etc/arctic /srv -name guard.json -type f 2>/dev/null | grep -q .; do sleep 0.2; done';
 
@@ -21,51 +18,20 @@ const userOf = async (machine: Machine) => machine.sh(`stat -c %U /proc/${await 
 const reboot = (machine: Machine) => machine.powerOff().then(machine.boot);
 
 t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
-  const { lab, shared, entry, exit, tree, deb, tarball, carries, setUp } = await createSite(
-    t,
-    {},
-    cloneBinaries(),
-  );
+  const { entry, exit, tree, deb, tarball, carries, setUp } = await createSite(t, {}, cloneBinaries());
   const onBoth = <T>(act: (machine: Machine) => Promise<T>) => Promise.all([entry, exit].map(act));
   const sh = (script: string) => onBoth((machine) => machine.sh(script));
   const state = () => onBoth(async (machine) => `${await agentVersion(machine)} ${await userOf(machine)}`);
-  const [older, current] = [Array(2).fill('1.7.0 root'), Array(2).fill(`${tree.version} _arctic`)];
-  await packRelease('1.7.0', shared);
-  await entry.sh(`${APT} ${RELEASED.deb}`);
-  await exit.sh(`tar -C /opt -xzf /mnt/arctic-1.7.0-linux-x64.tar.gz
-    ${RELEASED.directory}/bin/arctic agent install --no-start --set DATA_DIR=/srv/data --set 'CONFIG_DIR=/srv/a b'`);
+  const current = Array(2).fill(`${tree.version} _arctic`);
+  await entry.sh(`${APT} ${deb(tree)}`);
+  await exit.sh(`tar -C /root -xzf ${tarball(tree)}
+    /root/arctic-*-x64/bin/arctic agent install --no-start --set DATA_DIR=/srv/data --set 'CONFIG_DIR=/srv/a b'`);
   t.ok(await setUp());
   await entry.sh(`arctic services update entry-exit --on-failure reject; (${CERTIFICATE})
     arctic agent install --set API_TLS_CERT=/root/tls/crt --set API_TLS_KEY=/root/tls/key; systemctl restart arctic`);
   await sh(SAVED);
   t.ok(await carries());
-
-  const server = lab.host('server').address.ipv4;
-  const input = join(lab.directory, 'input');
-  writeFileSync(input, '');
-  const node = (host: string, script: string, feed = '') =>
-    lab.spawn(host, ['sh', '-c', `${feed} ${process.execPath} -e "net = require('net'); ${script}"`]);
-  const echo = node('server', 'net.createServer((s) => s.pipe(s)).listen(7001, () => console.log(1))');
-  await eventually('the server listens', async () => echo.output() !== '');
-  const talk = `process.stdin.pipe(net.connect(7001, '${server}')).pipe(process.stdout)`;
-  const connection = node('client', talk, `tail -n +1 -f ${input} |`);
-  async function stillTalks(when: string): Promise<void> {
-    appendFileSync(input, `${when}\n`);
-    await eventually(`an answer ${when}`, async () => connection.output().includes(when), 60_000);
-    t.ok(await carries(), when);
-  }
-  await stillTalks('before the upgrade');
-
-  const files = { deb: deb(tree), tarball: tarball(tree) };
-  const upgrade = async () => {
-    t.comment(await entry.sh(`${APT} ${files.deb} 2>&1`));
-    t.comment(
-      await exit.sh(`tar -C /root -xzf ${files.tarball}; /root/arctic-*-x64/bin/arctic agent upgrade`),
-    );
-  };
-  await upgrade();
   t.strictSame(await state(), current);
-  await stillTalks('after the upgrade');
 
   await t.test('the unit confines it', async (t) => {
     for (const [machine, config] of [
@@ -79,7 +45,7 @@ t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
       const inside = `nsenter -m -t ${pid} setpriv --reuid=_arctic --regid=_arctic --clear-groups`;
       for (const command of [
         ...['arctic.env', 'setup.json', 'trust-roots/new.pub'].map((name) => `touch '${config}/${name}'`),
-        'touch /etc/systemd/system/arctic.service.d/older-agent.sh',
+        'touch /etc/systemd/system/arctic.service',
         `touch "$(dirname "$(readlink /proc/${pid}/exe)")/node"`,
         'systemctl show -p Version',
       ])
@@ -100,22 +66,6 @@ t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
     await t.resolves(eventually('it is served', async () => (await entry.sh(SERVED)).includes(name), 40_000));
   });
 
-  await entry.sh(`${APT} ${RELEASED.deb}`);
-  await exit.sh(`${RELEASED.directory}/bin/arctic agent upgrade`);
-  t.strictSame(await state(), older);
-  t.strictSame(await sh(LEFTOVERS), ['', ''], 'the way back leaves nothing');
-  t.strictSame(
-    await sh('systemctl show -p NRestarts -p NeedDaemonReload --value arctic'),
-    Array(2).fill('0\nno'),
-  );
-  await stillTalks('after the way back');
-
-  const failing = variantOf(tree, '100.0.0', 'failing');
-  t.equal((await entry.attempt(`arctic agent upgrade ${deb(failing)}`)).code, 3);
-  t.equal((await exit.attempt(`arctic agent upgrade ${tarball(failing)}`)).code, 3);
-  t.strictSame(await state(), older, 'an upgrade that fails after the change of owners is undone');
-  await upgrade();
-
   await t.test('root runs it by hand, restores it, and the unit goes on', async (t) => {
     t.match(await entry.attempt('timeout 60 arctic agent'), { code: 3, stdout: /another agent is running/ });
     await entry.sh(`arctic backup /root/backup.tgz; systemctl stop arctic; test ! -e /run/arctic
@@ -130,29 +80,47 @@ t.test("the agent's user", { timeout: 1_800_000 }, async (t) => {
     t.equal(await entry.sh('find /opt/tillered /var/tmp/.restore* ! -user _arctic 2>/dev/null || true'), '');
     await entry.sh('systemctl kill --kill-who=main --signal=KILL arctic');
     await eventually('it is restarted', async () => (await agentVersion(entry)) === tree.version);
-    t.match(await entry.sh('journalctl -u arctic'), 'released the routing rules');
     t.strictSame(await state(), current);
   });
 
-  await t.test('the boot guard loads under each version, whichever wrote it last', async (t) => {
-    const bootsGuarded = async (when: string) => {
-      await reboot(entry);
-      t.comment(await entry.sh('systemctl is-system-running --wait || journalctl -b -u arctic-guard'));
-      t.same(
-        [await agentPid(entry), await entry.sh('nft list tables')],
-        ['0', 'table inet arctic_guard'],
-        when,
-      );
-    };
-    await entry.sh('systemctl disable --now arctic; systemctl add-wants multi-user.target arctic-guard');
-    await bootsGuarded("from the user's file");
-    await entry.sh(`${APT} ${RELEASED.deb}`);
-    await bootsGuarded('after the downgrade of a stopped agent');
-    await entry.sh('systemctl start arctic');
-    t.equal(await agentVersion(entry), '1.7.0');
-    await entry.sh(`systemctl stop arctic; ${APT} ${files.deb}`);
-    await bootsGuarded('after the upgrade of a stopped agent');
+  await t.test('a tarball replaces the agent, or leaves it as it was', async (t) => {
+    const upgradeTo = (version: string, kind: 'sound' | 'failing') =>
+      exit.attempt(`arctic agent upgrade ${tarball(variantOf(tree, version, kind))}`);
+    t.match(await upgradeTo('100.0.2', 'failing'), {
+      code: 3,
+      stdout: /The previous agent is running again/,
+    });
+    t.match(await upgradeTo('1.11.0', 'sound'), { code: 3, stdout: /does not support downgrades/ });
+    t.match(await exit.attempt('arctic agent upgrade /etc/passwd'), {
+      code: 2,
+      stdout: /not a complete release/,
+    });
+    t.strictSame([await state(), await exit.sh('ls -A /opt')], [current, '']);
+    t.match(await upgradeTo('100.0.0', 'sound'), { code: 0 });
+    t.strictSame(
+      [await agentVersion(exit), await exit.sh('arctic --version')],
+      ['100.0.0', 'arctic v100.0.0'],
+    );
   });
+
+  await t.test('a unit without a user takes the files back', async (t) => {
+    await exit.sh(`mkdir -m 700 /srv/closed; systemctl stop arctic; mv /srv/data /srv/closed
+      arctic agent install --set DATA_DIR=/srv/closed/data`);
+    t.equal(await userOf(exit), 'root');
+    t.ok(await carries());
+    await exit.sh('systemctl stop arctic; mv /srv/closed/data /srv; rmdir /srv/closed');
+    await exit.sh('arctic agent install --set DATA_DIR=/srv/data');
+    t.equal(await userOf(exit), '_arctic');
+  });
+
+  await entry.sh('systemctl disable --now arctic; systemctl add-wants multi-user.target arctic-guard');
+  await reboot(entry);
+  t.comment(await entry.sh('systemctl is-system-running --wait || journalctl -b -u arctic-guard'));
+  t.same(
+    [await agentPid(entry), await entry.sh('nft list tables')],
+    ['0', 'table inet arctic_guard'],
+    "the boot guard loads from the user's file",
+  );
 
   await entry.sh(`systemctl stop arctic; rm /opt/tillered/arctic.db; systemctl start arctic
     arctic bootstrap --url http://localhost:8080 --license-file /etc/arctic/license.json`);

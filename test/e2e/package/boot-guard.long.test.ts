@@ -1,11 +1,9 @@
-/** The boot guard from upgrade to removal: by package on the entry, by tarball with directories of its own on the exit. */
+/** The boot guard from installation to removal: by package on the entry, by tarball with directories of its own on the exit. */
 import t from 'tap';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import type { Machine } from './machine.ts';
-import { packRelease, variantOf } from './releases.ts';
-import { agentPid, agentVersion, createSite } from './site.ts';
+import { agentPid, createSite } from './site.ts';
 
-const RELEASED = { deb: '/mnt/arctic_1.5.0_amd64.deb', tarball: '/mnt/arctic-1.5.0-linux-x64.tar.gz' };
 const TRACES = `find /etc /srv /usr/lib/systemd -name 'arctic-guard*' -o -name 'guard.json*'
   systemctl list-units --all --no-legend 'arctic-guard*'`;
 const SAVED = 'until find -L /etc/arctic /srv -name guard.json -type f | grep -q .; do sleep 0.2; done';
@@ -31,40 +29,20 @@ const LATE_FIREWALL = `sed 's/^Before=.*/After=network-online.target/; s/sysinit
 const reboot = (machine: Machine) => machine.powerOff().then(machine.boot);
 
 t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
-  const { lab, entry, exit, shared, tree, deb, tarball, carries, setUp } = await createSite(
-    t,
-    {},
-    hostBinaries(),
-  );
+  const { lab, entry, exit, tree, deb, tarball, carries, setUp } = await createSite(t, {}, hostBinaries());
   const onBoth = <T>(act: (machine: Machine) => Promise<T>) => Promise.all([entry, exit].map(act));
   const sh = (script: string) => onBoth((machine) => machine.sh(script));
-  const changeTo = (files: typeof RELEASED) =>
-    onBoth(async (machine) => {
-      const { code, stdout } = await machine.attempt(
-        `arctic agent upgrade ${machine === entry ? files.deb : files.tarball}`,
-      );
-      t.comment(stdout);
-      return `${code} ${await agentVersion(machine)}`;
-    });
   const connects = async () => {
     const dial = "import socket; socket.create_connection(('10.91.3.2', 7000), 5)";
     return (await lab.exec('client', ['python3', '-c', dial], { check: false })).code === 0;
   };
-  await packRelease('1.5.0', shared);
-  await entry.sh(`dpkg -i ${RELEASED.deb}`);
-  await exit.sh(`tar -C /opt -xzf ${RELEASED.tarball}
+  await entry.sh(`dpkg -i ${deb(tree)}`);
+  await exit.sh(`tar -C /opt -xzf ${tarball(tree)}
     /opt/arctic-*/bin/arctic agent install --no-start --set DATA_DIR=/srv/data --set 'CONFIG_DIR=/srv/a b'`);
-  await setUp({ plain: true });
+  await setUp();
   const [{ id }] = JSON.parse(await entry.sh('arctic services list --json'));
   await entry.sh(`arctic services update ${id} --on-failure reject`);
   await sh(NETWORK);
-
-  const failing = variantOf(tree, '100.0.0', 'failingLate');
-  t.strictSame(await changeTo({ deb: deb(failing), tarball: tarball(failing) }), ['3 1.5.0', '3 1.5.0']);
-  t.strictSame(await sh(TRACES), ['', ''], 'an undone upgrade leaves no boot guard');
-
-  const current = { deb: deb(tree), tarball: tarball(tree) };
-  t.strictSame(await changeTo(current), [`0 ${tree.version}`, `0 ${tree.version}`]);
   await sh(SAVED);
   t.notMatch((await exit.attempt('arctic doctor')).stdout, 'arctic-guard');
   await entry.sh('echo API_PORT=none >>/etc/arctic/arctic.env');
@@ -89,29 +67,29 @@ t.test('the boot guard', { timeout: 1_800_000 }, async (t) => {
   t.equal(await entry.sh(CYCLES), '', 'a firewall that starts after the network makes no cycle');
   t.ok(await carries());
 
-  await entry.sh(`arctic routes add --service ${id} --priority 1 --dest-cidr 10.9.0.0/16 --ports 22`);
-  await exit.sh('until arctic routes list | grep -q 10.9.0.0; do sleep 0.2; done');
-  const pids = await onBoth(agentPid);
-  t.match(await entry.attempt(`dpkg -i ${RELEASED.deb}`), { code: 1, stdout: /cannot downgrade to 1\.5\.0/ });
-  t.strictSame(
-    await changeTo(RELEASED),
-    [`3 ${tree.version}`, `3 ${tree.version}`],
-    'a narrowed route forbids a downgrade',
-  );
-  t.strictSame(await onBoth(agentPid), pids);
-  t.equal(await entry.sh('dpkg --verify arctic'), '');
-  const narrowed = JSON.parse(await entry.sh('arctic routes list --json')).at(-1).id;
-  await entry.sh(`arctic routes delete ${narrowed} --service ${id} --yes`);
-  await exit.sh('while arctic routes list | grep -q 10.9.0.0; do sleep 0.2; done');
+  for (const machine of [entry, exit]) {
+    t.equal(await machine.sh('systemctl show -p PrivateDevices --value arctic-guard'), 'no');
+    await machine.attempt(`mkdir /etc/systemd/system/arctic-guard.service.d; cd /etc/systemd/system/arctic-guard.service.d
+      printf '[Service]\\nWorkingDirectory=/nowhere\\n' >fault.conf; systemctl daemon-reload; systemctl restart arctic-guard`);
+    t.match(
+      (await machine.attempt('arctic doctor')).stdout,
+      /\[guard-unit-failed\].*\(exit-code,\s+status\s+200\)/s,
+    );
+    t.match(
+      await machine.attempt('setpriv --reuid=65534 --regid=65534 --clear-groups env HOME=/tmp arctic doctor'),
+      {
+        code: 0,
+        stdout: /trust roots +not checked\nagent +ok\nAPI +not checked/,
+      },
+    );
+    await machine.sh('rm -r /etc/systemd/system/arctic-guard.service.d; systemctl daemon-reload');
+  }
 
-  await sh(SAVED);
-  t.strictSame(await changeTo(RELEASED), ['0 1.5.0', '0 1.5.0']);
-  t.strictSame(await sh(TRACES), ['', ''], 'a downgrade leaves no boot guard');
-  t.ok(await carries());
-
-  await changeTo(current);
-  await sh(SAVED);
   await entry.sh('dpkg --remove arctic');
   await exit.sh('arctic agent uninstall --yes');
-  t.strictSame(await sh(`${TRACES}; nft list tables | grep arctic || true`), ['', ''], 'nor does a removal');
+  t.strictSame(
+    await sh(`${TRACES}; nft list tables | grep arctic || true`),
+    ['', ''],
+    'a removal leaves no boot guard',
+  );
 });

@@ -92,7 +92,7 @@ t.test('the first week', { timeout: 1_800_000 }, async (t) => {
   await entry.sh(setLogFormat(99));
   await fails(entry, `${APT} ${current}`, 100, /has format 99/);
   await entry.sh(setLogFormat(3));
-  t.equal(await agentPid(entry), pid, 'a refused upgrade or downgrade stops nothing');
+  t.equal(await agentPid(entry), pid, 'a refused upgrade stops nothing');
   await fails(entry, `${APT} ${deb(variantOf(tree, '100.0.2', 'failing'))}`, 100, /did not become ready/);
   await fails(exit, `arctic agent upgrade ${deb(variantOf(tree, '100.0.3', 'hanging'))}`, 3, /timed out/);
   t.ok(await carries(), 'after failed upgrades');
@@ -102,7 +102,7 @@ t.test('the first week', { timeout: 1_800_000 }, async (t) => {
   await exit.sh('systemctl start arctic');
   await entry.sh(`${APT} ${current}`);
   t.same(await onBoth(agentVersion), [tree.version, tree.version]);
-  t.ok(await carries(), 'after a downgrade');
+  t.ok(await carries(), 'after the change of a stopped and a running agent');
 
   await exit.sh('apt-get remove -y arctic');
   t.equal(await agentPid(exit), '0');

@@ -1,10 +1,10 @@
-/** The package's scripts after an interruption and under policy-rc.d, over those of the releases and over their own. */
+/** The package's scripts after an interruption and under policy-rc.d, over those of the last release and over their own. */
 import t from 'tap';
+import { LAST_RELEASE } from '../../../ops/lab/release.ts';
 import { hostBinaries } from '../../../ops/package/binaries.ts';
 import { packRelease, variantOf } from './releases.ts';
 import { agentPid, agentVersion, createSite } from './site.ts';
 
-const released = (version: string) => `/mnt/arctic_${version}_amd64.deb`;
 const FORBID = "printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d";
 
 /** Kills dpkg and its scripts as soon as a file with this ending appears. */
@@ -14,18 +14,19 @@ const interrupt = (file: string, ending: string) => `systemd-run -q --collect --
 
 t.test('upgrades that do not run their course', { timeout: 1_800_000 }, async (t) => {
   const { entry, exit, shared, tree, deb, carries, setUp } = await createSite(t, {}, hostBinaries());
-  for (const release of ['1.5.0', '1.6.0'] as const) await packRelease(release, shared);
+  await packRelease(LAST_RELEASE, shared);
   const current = deb(tree);
-  for (const machine of [entry, exit]) await machine.sh(`dpkg -i ${released('1.6.0')}`);
+  for (const machine of [entry, exit]) await machine.sh(`dpkg -i /mnt/arctic_${LAST_RELEASE}_amd64.deb`);
   await exit.sh(
     `mkdir -p '/srv/a "b"/postgres'; arctic agent install --no-start --set 'DATA_DIR=/srv/a "b"'`,
   );
   t.ok(await setUp());
+  for (const machine of [entry, exit]) await machine.sh('touch /etc/arctic/keep-old-defaults');
+  const later = deb(variantOf(tree, '99.0.0', 'sound'));
 
   for (const [file, version, ending] of [
     [current, tree.version, 'dpkg-new'],
-    [released('1.6.0'), '1.6.0', 'dpkg-new'],
-    [released('1.5.0'), '1.5.0', 'dpkg-new'],
+    [later, '99.0.0', 'dpkg-new'],
     [current, tree.version, 'hidden'],
   ] as const) {
     await entry.sh(interrupt(file, ending));

@@ -8,7 +8,7 @@ import { debianRoot, runInRoot } from '../../../ops/package/debian-root.ts';
 import { run } from '../../../ops/package/steps.ts';
 import { assembleTree } from '../../../ops/package/tree.ts';
 import { callerOf, createCluster, eventually } from '../scenes/cluster.ts';
-import { cloneBinaries, packRelease } from './releases.ts';
+import { cloneBinaries } from './releases.ts';
 
 const PACKAGES = ['linux-image-cloud-amd64', 'systemd-sysv', 'udev', 'dbus', 'iproute2', 'nftables'];
 
@@ -16,7 +16,7 @@ const PACKAGES = ['linux-image-cloud-amd64', 'systemd-sysv', 'udev', 'dbus', 'ip
  * An ordinary boot remounts the root while the guard starts. Here the root stays read-only, so the guard always loses that race. The
  * witness stands for the network manager.
  */
-const PREPARE = `dpkg -i /mnt/arctic_1.6.0_amd64.deb
+const PREPARE = `dpkg -i /mnt/arctic_*_amd64.deb
   mkdir -p /etc/arctic /opt/tillered /etc/systemd/system/arctic-guard.service.d; cp /mnt/guard.json /etc/arctic
   echo '/dev/vda / ext4 ro 0 0' >/etc/fstab
   printf '[Service]\\nTimeoutSec=600\\n' >/etc/systemd/system/arctic-guard.service.d/emulator.conf
@@ -51,7 +51,6 @@ t.test('the boot guard on a read-only root', { timeout: 1_800_000 }, async (t) =
   copyFileSync(saved, join(shared, 'guard.json'));
   await Promise.all(lab.agents.map((agent) => agent.stop()));
 
-  await packRelease('1.6.0', shared);
   const tree = assembleTree(join(lab.directory, 'tree'), cloneBinaries());
   packDeb(tree, shared, 'fast');
   run(['cp', '-a', debianRoot(12, PACKAGES), root]);
@@ -64,12 +63,9 @@ t.test('the boot guard on a read-only root', { timeout: 1_800_000 }, async (t) =
     return run(['sh', '-ec', boot], { cwd: lab.directory });
   };
 
-  const released = bootAfter(PREPARE);
-  t.match(released, /ro,.*ExecMainStatus=226/s, 'the unit of 1.6.0 fails');
-  t.notMatch(released, 'table inet arctic_guard');
   t.match(
-    bootAfter(`dpkg -i /mnt/arctic_${tree.version}_amd64.deb`),
+    bootAfter(PREPARE),
     /ro,.*ExecMainStatus=0.*table inet arctic_guard/s,
-    'after the upgrade, the table is there before the network',
+    'the table is there before the network',
   );
 });

@@ -21,7 +21,6 @@ const VARIANTS = {
   sound: () => {},
   incomplete: (directory: string) => rmSync(join(directory, SQLITE_BINARY)),
   failing: agentRuns('echo "Error: a planted fault" >&2; exit 1'),
-  failingLate: agentRuns(`echo {} >"\${CONFIG_DIR:-/etc/arctic}/guard.json"; exit 1`),
   hanging: agentRuns('exec sleep 600'),
 };
 

@@ -6,7 +6,7 @@ import { writeRepository } from '../../../ops/package/repository.ts';
 import { openSigner } from '../../../ops/package/signing.ts';
 import { filesOf, ROOT, run } from '../../../ops/package/steps.ts';
 import { eventually } from '../scenes/cluster.ts';
-import { cloneBinaries, packRelease, variantOf } from './releases.ts';
+import { cloneBinaries, variantOf } from './releases.ts';
 import { APT, agentVersion, createSite } from './site.ts';
 
 const URL = 'http://127.0.0.1:8000';
@@ -36,28 +36,23 @@ t.test('the apt repository', { timeout: 1_800_000 }, async (t) => {
     writeRepository(repository, [join(shared, basename(file))], signerOf(builder));
   };
   run(['cp', process.execPath, join(shared, 'node')]);
-  await packRelease('1.7.0', shared);
-  publish('arctic_1.7.0_amd64.deb');
+  publish(deb(tree));
   for (const machine of [entry, exit]) {
     await machine.sh(`${OFFLINE}; ${SERVE}`);
     await eventually('the server listens', () => machine.sh(`curl -f ${URL}/arctic.asc`));
     await machine.sh(`${ADD_SOURCE}\n${UPDATE}; ${APT} arctic`);
-    t.equal(await machine.sh('arctic --version'), 'arctic v1.7.0');
+    t.equal(await machine.sh('arctic --version'), `arctic v${tree.version}`);
   }
   t.ok(await setUp());
 
-  publish(deb(tree));
+  publish(deb(variantOf(tree, '99.0.0', 'sound')));
   for (const machine of [entry, exit]) {
     await machine.sh(`${UPDATE}; ${UPGRADE}`);
-    t.equal(
-      await agentVersion(machine),
-      tree.version,
-      'apt upgrade brings the next build of the same builder',
-    );
+    t.equal(await agentVersion(machine), '99.0.0', 'apt upgrade brings the next build of the same builder');
     t.ok(await carries());
   }
   await exit.sh(`apt-get purge -y arctic; ${APT} arctic`);
-  t.equal(await exit.sh('arctic --version'), `arctic v${tree.version}`, 'a first installation');
+  t.equal(await exit.sh('arctic --version'), 'arctic v99.0.0', 'a first installation');
   t.same(
     filesOf(repository).filter((file) => readFileSync(join(repository, file)).includes('PGP PRIVATE KEY')),
     [],
@@ -68,7 +63,7 @@ t.test('the apt repository', { timeout: 1_800_000 }, async (t) => {
     writeFileSync(join(repository, file), edit(readFileSync(join(repository, file))));
   const refuses = async (what: string, stdout: RegExp) => {
     t.match(await entry.attempt(`${UPDATE}; ${UPGRADE}`), { code: 100, stdout }, what);
-    t.equal(await agentVersion(entry), tree.version);
+    t.equal(await agentVersion(entry), '99.0.0');
   };
   publish(next, 'stranger');
   await refuses("another builder's repository", /NO_PUBKEY/);

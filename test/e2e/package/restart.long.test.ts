@@ -7,7 +7,7 @@ import type { LabProcess } from '../../../ops/lab/lab.ts';
 import { installPackages } from '../../../ops/lab/packages.ts';
 import { eventually } from '../scenes/cluster.ts';
 import type { Machine } from './machine.ts';
-import { packRelease, variantOf } from './releases.ts';
+import { variantOf } from './releases.ts';
 import { APT, agentVersion, createSite } from './site.ts';
 
 const PACKAGES = {
@@ -28,12 +28,11 @@ t.test('connections through upgrades', { timeout: 1_800_000 }, async (t) => {
   const missing = Object.entries(PACKAGES).filter(([program]) => !existsSync(program));
   if (missing.length > 0) installPackages(missing.map(([, name]) => name));
   const postgres = join('/usr/lib/postgresql', readdirSync('/usr/lib/postgresql').at(-1) ?? '', 'bin');
-  const { lab, shared, entry, exit, tree, deb, carries, setUp } = await createSite(t);
+  const { lab, entry, exit, tree, deb, carries, setUp } = await createSite(t);
   const machines = [entry, exit];
   const current = deb(tree);
   const next = deb(variantOf(tree, '100.0.0', 'sound'));
-  await packRelease('1.6.0', shared);
-  await Promise.all(machines.map((machine) => machine.sh(`${APT} /mnt/arctic_1.6.0_amd64.deb`)));
+  await Promise.all(machines.map((machine) => machine.sh(`${APT} ${current}`)));
   t.ok(await setUp());
   t.ok(await carries());
 
@@ -115,8 +114,6 @@ while data := os.read(0, 10000):
   );
 
   const steps: readonly (readonly [Machine, string])[] = [
-    [entry, `${APT} ${current}`],
-    [exit, `arctic agent upgrade ${current}`],
     [entry, `${APT} ${next}`],
     [exit, `arctic agent upgrade ${next}`],
     [entry, 'systemctl daemon-reexec; systemctl restart arctic'],
@@ -158,27 +155,5 @@ while data := os.read(0, 10000):
     await machine.sh("sed -i '$d' /etc/arctic/arctic.env; systemctl start arctic");
   }
 
-  await carries();
-  const beforeEdit = await logIn();
-  await entry.sh(`cd /usr/lib/arctic; cp package.json /tmp
-    sed -Ei 's/("version": *)"[^"]*"/\\1"1.5.0"/' package.json; systemctl restart arctic; cp /tmp/package.json .`);
-  await isReset(beforeEdit, 'an older version in place, under the same unit');
-
-  await packRelease('1.5.0', shared);
-  const released = `/mnt/${readdirSync(shared).find((name) => /_1\.5\.0.*\.deb$/.test(name))}`;
-  for (const machine of machines) {
-    await carries();
-    const doomed = await logIn();
-    await machine.sh(`${APT} ${released}`);
-    await isReset(doomed, 'a downgrade');
-    t.same([await agentVersion(machine), await stored(machine)], ['1.5.0', '0']);
-    t.equal(
-      await machine.sh('systemctl show -p NRestarts --value arctic'),
-      '0',
-      'it starts at the first try',
-    );
-    t.notMatch(await machine.sh('nft list tables'), 'arctic_gap');
-  }
-  t.ok(await carries(), 'after the downgrade');
   for (const machine of machines) t.comment(await journal(machine));
 });

@@ -51,17 +51,11 @@ export async function createSite(
     deb: (tree: Tree) => `/mnt/${basename(packDeb(tree, shared, 'fast'))}`,
     tarball: (tree: Tree) => `/mnt/${basename(packTarball(tree, shared, 'fast'))}`,
     carries: async () => (await echo('tcp')) && echo('udp'),
-    /**
-     * Runs `arctic setup` on both, with the defaults of the wizard: HTTPS, a closed cluster and the transport `auto`. `plain` is for
-     * releases before 1.6, which lack some of them. True if it proved a connection.
-     */
-    async setUp({ plain = false } = {}): Promise<boolean> {
-      const license = '--customer acme --license-root /mnt/root';
-      const setup = `arctic setup --yes --json --parent-interface wan0 ${plain ? license : '--tls-self-signed'}`;
-      await exit.sh(`${setup} --name exit --first ${plain ? '' : `${license} --closed`}`);
-      const member = plain
-        ? `${lab.host('exit').address.ipv4}:8080`
-        : `${JSON.parse(await exit.sh('arctic peers invite --json')).token} --transport auto`;
+    /** Runs `arctic setup` on both, with flags that give 1.11 today's defaults too. True if it proved a connection. */
+    async setUp(): Promise<boolean> {
+      const setup = 'arctic setup --yes --json --parent-interface wan0 --tls-self-signed';
+      await exit.sh(`${setup} --name exit --first --customer acme --license-root /mnt/root --closed`);
+      const member = `${JSON.parse(await exit.sh('arctic peers invite --json')).token} --transport auto`;
       const service = `--on-failure direct --dest-cidr ${SERVER_NETWORK.ipv4} --prove ${lab.host('server').address.ipv4}:7000`;
       const answer = await entry.sh(`${setup} --name entry --join ${member} ${service}`);
       return JSON.parse(answer).proof.proved;
