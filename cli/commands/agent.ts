@@ -47,12 +47,11 @@ const observesOnly = ({ env }: AgentSettings): boolean => env['OBSERVE_ONLY'] ==
 /** By flag: the jobs that run instead of the agent. */
 const JOBS: Readonly<Record<string, (context: Context) => Promise<readonly string[]>>> = {
   cleanup: async (context) => inWords(await cleanUp(context)),
-  async 'release-rules'(context) {
-    const { releaseRules } = await import('../../src/host/cleanup.ts');
+  async 'take-back'(context) {
+    const { takeBack } = await import('../../src/identity/take-back.ts');
     const settings = readAgentSettings(context.env);
-    if (observesOnly(settings)) return ['released no rules: OBSERVE_ONLY is set'];
-    await releaseRules(settings);
-    return ['released the routing rules to the next agent'];
+    takeBack(settings);
+    return [`root owns ${settings.dataDir}`];
   },
   async 'make-certificate'(context) {
     const { ensureCertificate, ownCertificatePaths } = await import('../../src/identity/own-certificate.ts');

@@ -27,6 +27,7 @@ import {
   GUARD_UNIT_NAME,
   GUARD_UNIT_PATH,
   LOCAL_UNITS,
+  OLD_DROP_INS,
   PACKAGED_UNIT_PATH,
   PACKAGED_UNITS,
   renderGuardUnit,
@@ -34,7 +35,6 @@ import {
   UDEV_RULES_PATH,
   UNIT_NAME,
   UNIT_PATH,
-  WAY_BACK,
   withUdevRules,
 } from './unit.ts';
 
@@ -184,7 +184,14 @@ export function installUnit(options: Pick<InstallOptions, 'root' | 'settings'>):
   // The directories come first, because only a path that exists has a file system.
   const files = installFiles(options, places);
   const guard = renderGuardUnit(layout, (name) => root === '' && mayNeedNetwork(name));
-  return [...user, ...files, putUnit(root, GUARD_UNIT_NAME, guard), putUnit(root, UNIT_NAME, unit)];
+  const leftovers = removeFiles(root, OLD_DROP_INS, /\.service\.d$/);
+  return [
+    ...user,
+    ...files,
+    ...leftovers,
+    putUnit(root, GUARD_UNIT_NAME, guard),
+    putUnit(root, UNIT_NAME, unit),
+  ];
 }
 
 /** Removes files, and those of their directories that match `own` and are empty then. It descends into no directory. */
@@ -238,7 +245,7 @@ export function uninstallAgent(root: string, purge: boolean): readonly Step[] {
   const [data, config] = [place(dataDir), place(configDir)];
   const apart = dirname(place(file)) === config ? [] : [place(file)];
   const guard = removeBootGuard(root);
-  const others = removeFiles(root, [UDEV_RULES_PATH, SYSUSERS_PATH, ...WAY_BACK], /\.service\.d$/);
+  const others = removeFiles(root, [UDEV_RULES_PATH, SYSUSERS_PATH, ...OLD_DROP_INS], /\.service\.d$/);
   // The unit goes last, because a repeated purge finds the directories by it.
   const files = purge
     ? [

@@ -124,7 +124,7 @@ async function askPasted(world: World, asker: Asker): Promise<string> {
 const helpFor = (joining: Joining | null): string =>
   joining === null
     ? 'All hosts of a cluster share one license. You can issue the license yourself. Setup then creates a signing key, called the root key.'
-    : `${joining.secret === undefined ? 'Only an invitation includes the license' : 'That member is older than v1.6.0 and cannot send the license'}. ` +
+    : 'Only an invitation includes the license. ' +
       "This host needs the cluster's license. To see the license, run 'sudo cat " +
       "/etc/arctic/license.json' on the first host.";
 
@@ -200,9 +200,5 @@ export async function findLicense(
   }
   if (joining === null) return issuedOnce(world, 'self');
   if (asker !== undefined) return askLicense(world, asker, joining);
-  if (joining.secret === undefined) return missing('a license', '--license-file FILE or --customer ID');
-  return missing(
-    'the license, which a member older than v1.6.0 cannot send',
-    '--license-file FILE and --trust-root FILE',
-  );
+  return missing('a license', '--license-file FILE or --customer ID');
 }

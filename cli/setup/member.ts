@@ -1,5 +1,6 @@
 /** The first contact with the member that this host joins through. It changes nothing on either side. */
 import { isIP } from 'node:net';
+import { MIN_PEER_VERSION } from '../../events/release.ts';
 import { askForWelcome, type SignedKey, type Welcome } from '../../src/identity/welcome.ts';
 import { systemRandom } from '../../src/vocabulary/clock.ts';
 import { createExchange, type Exchange, Unreachable } from '../client/exchange.ts';
@@ -14,7 +15,7 @@ export interface Target {
   readonly secret?: string | undefined;
 }
 
-/** Without a welcome and a fault, a member answers and gives no license: it is too old, or there is no invitation. */
+/** Without a welcome and a fault, a member answers and gives no license, because there is no invitation. */
 export interface Meeting {
   readonly welcome?: Welcome;
   readonly fault?: {
@@ -72,10 +73,8 @@ async function meetAt(exchange: Exchange, base: string, { address, secret }: Tar
     return { status, body: rowOf(text) };
   };
   const key = await send('/v1/welcome');
-  if (key.body['code'] === 'NOT_FOUND') {
-    const { body } = await send('/v1/cluster/identity');
-    return body['code'] === 'NOT_BOOTSTRAPPED' ? refusal(address, body) : {};
-  }
+  if (key.body['code'] === 'NOT_FOUND')
+    return wrongAddress(`the agent at ${address} is older than v${MIN_PEER_VERSION}. Upgrade it first.`);
   if (key.status !== 200) return refusal(address, key.body);
   if (secret === undefined) return {};
   const asking = askForWelcome(secret, key.body as unknown as SignedKey, systemRandom);

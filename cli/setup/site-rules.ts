@@ -18,7 +18,7 @@ export const termsOf = ({ standing }: World, joining: Joining | null): Terms =>
 /** The terms of the head office, which may have no network. */
 export const HUB_TERMS: Terms = { isHub: true };
 
-/** A limited member keeps addresses only in the networks that it was granted. An older member does not state them. */
+/** A limited member keeps addresses only in the networks that it was granted. */
 export const mayKeepSource = ({ reach, client_networks }: Terms): boolean =>
   !reach || client_networks?.length !== 0;
 

@@ -17,8 +17,8 @@ export const LOCAL_UNITS = '/etc/systemd/system';
 export const PACKAGED_UNITS = '/usr/lib/systemd/system';
 export const UNIT_PATH = `${LOCAL_UNITS}/${UNIT_NAME}`;
 export const GUARD_UNIT_PATH = `${LOCAL_UNITS}/${GUARD_UNIT_NAME}`;
-/** Written by ops/systemd/older-agent.sh. */
-export const WAY_BACK = ['conf', 'sh'].map((ending) => `${UNIT_PATH}.d/older-agent.${ending}`);
+/** Versions 1.8 to 1.11 have left these. */
+export const OLD_DROP_INS = ['conf', 'sh'].map((ending) => `${UNIT_PATH}.d/older-agent.${ending}`);
 export const PACKAGED_UNIT_PATH = `${PACKAGED_UNITS}/${UNIT_NAME}`;
 const WANTED_BY = `/etc/systemd/system/multi-user.target.wants/${UNIT_NAME}`;
 
@@ -90,6 +90,12 @@ export function programMounts(options: UnitOptions): readonly string[] {
 /** The lines that only a unit with a user has. */
 const USER_LINES = /^(User=|Environment=ARCTIC_TLS_COPIES=|ExecStart\w+=-?\+\/bin\/sh ).*\n/gm;
 
+/** The sandbox leaves root no right to open another user's files, and the unit's user may have had them before. */
+const withoutUser = (unit: string): string =>
+  unit
+    .replace(/^ExecStartPre=\+.*/m, 'ExecStartPre=-+/usr/bin/arctic agent --take-back')
+    .replace(USER_LINES, '');
+
 /** The unit of this host: the packaged one with its program, its settings and the paths it may write. */
 export function renderUnit(options: UnitOptions, template: string = unitTemplate(UNIT_NAME)): string {
   const { program, environmentFile, dataDir, configDir, environment, asRoot } = options;
@@ -98,7 +104,7 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
     ? [configDir]
     : ['guard', 'recovery.token'].map((name) => `-${join(configDir, name)}`);
   const scripts = program[0] === '/usr/bin/arctic' ? DEBIAN_ROOT : installationRoot();
-  const lines = (asRoot ? template.replace(USER_LINES, '') : template)
+  const lines = (asRoot ? withoutUser(template) : template)
     .replace(/(?<=^Exec\w+=.*)\/usr\/bin\/arctic agent/gm, () => program.map(quoteArgument).join(' '))
     .replace(/(?<=\+\/bin\/sh )\/usr\/lib\/arctic\/(\S+)/g, (_, file) => quoteArgument(join(scripts, file)))
     // One path to the end of the line: quotes would be part of it, and systemd would leave the file out.
@@ -120,7 +126,7 @@ export function renderUnit(options: UnitOptions, template: string = unitTemplate
 }
 
 const UDEV_RULES = '80-arctic.rules';
-/** A reboot empties that directory, so a downgrade leaves no file for good. */
+/** A reboot empties that directory, so a deleted installation leaves no file for good. */
 export const UDEV_RULES_PATH = `/run/udev/rules.d/${UDEV_RULES}`;
 
 /** The package installs the udev rule that keeps network managers off the agent's devices. Elsewhere the unit does, outside its sandbox. */

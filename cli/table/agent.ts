@@ -29,10 +29,10 @@ export const AGENT: Group = {
             "Remove Arctic's kernel state (such as firewall rules and interfaces), then exit. Stop the agent first.",
         },
         {
-          name: 'release-rules',
+          name: 'take-back',
           type: 'boolean',
           summary:
-            'Mark the routing rules that a killed agent left behind, so that an older version of Arctic can clean them up. Run this before a downgrade.',
+            "Make root the owner of the agent's files, then exit. A systemd unit whose agent runs as root does this before each start.",
         },
         {
           name: 'make-certificate',

@@ -48,8 +48,8 @@ const LEFT_OUT =
 const NEED_SYSTEMD =
   /^(SystemCall\w*|Protect(KernelLogs|Proc|Hostname|Clock)|Device\w+|RemoveIPC|Restrict(Realtime|SUIDSGID))$/;
 
-/** The lab runs `prepare`. The other two outlive the start or write to /etc, and are tried under systemd. */
-const SCRIPTS = /^-?\+\/bin\/sh \S+\/(account\.sh (prepare .+ agent|watch)|older-agent\.sh install)$/;
+/** The lab runs `prepare`. `watch` outlives the start, and is tried under systemd. */
+const SCRIPTS = /^\+\/bin\/sh \S+\/account\.sh (prepare .+ agent|watch)$/;
 
 /** Runs in a mount namespace, with a /run and a /dev/net/tun of its own: `prepare` changes both. */
 const PREPARE = `script=$1 confine=$2 families=$3; shift 3

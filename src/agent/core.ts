@@ -13,7 +13,6 @@ import { createHostWatch } from '../host/watch.ts';
 import { createLicenseTrust, requireSoundLicense } from '../identity/license-trust.ts';
 import { createRecoveryToken } from '../identity/recovery-token.ts';
 import { loadTrustRoots } from '../identity/trust-roots.ts';
-import { releaseRouting } from '../reconcilers/release-routing.ts';
 import type { Settings } from '../settings.ts';
 import { readVersion } from '../version.ts';
 import { createIds, newCorrelationId, newEventId } from '../vocabulary/ids.ts';
@@ -97,7 +96,6 @@ export async function openCore(
 
   const kernel = platform.createKernel({ addon });
   await undo.start('kernel', kernel);
-  if (!settings.observeOnly) undo.add('routing rules', () => releaseRouting(kernel.rt));
   const host = createHostWatch({ kernel, clock, logger });
   await undo.start('watch of the host', host);
   const kernelFacts = await judgeKernel(settings, kernel, host.current(), logger);

@@ -92,7 +92,7 @@ export async function openDescriptorStore(
       passed.clear();
     },
 
-    // $FDSTORE needs systemd 254, and describes the unit at the start. A downgrade has replaced the unit since.
+    // $FDSTORE needs systemd 254, and describes the unit at the start. An upgrade may have replaced the unit since.
     isAvailable: () =>
       lend(
         (fd) => store(PROBE, fd),

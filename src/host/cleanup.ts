@@ -1,4 +1,4 @@
-/** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--release-rules`, `--load-guard` and `--lift-guard`. */
+/** The jobs of `arctic agent` that change the kernel while no agent runs: `--cleanup`, `--load-guard` and `--lift-guard`. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,6 @@ import type { SysctlMemory } from '../reconcilers/contract.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
-import { releaseRouting } from '../reconcilers/release-routing.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
 import { LINES_TABLE } from '../rules/lines.ts';
@@ -133,18 +132,6 @@ const uplinksOf = (kernel: Kernel) =>
     { apiPort: 0 },
     { kernel, desired: NOTHING, peerAddresses: NOTHING, routed: () => undefined },
   );
-
-/** Leaves the routing of a killed agent as a stop would have. Throws while an agent runs. */
-export const releaseRules = (directories: Directories): Promise<void> =>
-  withKernel(async (kernel) => {
-    const held = openMemory(directories);
-    try {
-      await uplinksOf(kernel).cleanup('all');
-      await releaseRouting(kernel.rt);
-    } finally {
-      held.release();
-    }
-  });
 
 /** Removes the tables, policy routing and interfaces of ours, and puts kernel parameters back. Gives what it did. */
 export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<readonly Cleaned[]> {

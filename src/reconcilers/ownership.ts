@@ -2,8 +2,7 @@
  * Tells Arctic's routing rules and routes from those of other programs.
  *
  * systemd-networkd deletes all foreign rules and routes whenever it configures a link, except those with the protocol `kernel`. So a
- * running agent uses that protocol, and knows its own by their marks and tables. Agents before 1.8 know theirs by Arctic's protocol,
- * so the rules that outlive an agent get that one back.
+ * running agent uses that protocol, and knows its own by their marks and tables. An agent of 1.x leaves its rules with Arctic's protocol.
  */
 
 import type { PolicyRule, Route } from '../kernel/contract.ts';
@@ -21,5 +20,5 @@ export const isOwnRule = ({ protocol, table, fwmark }: PolicyRule): boolean =>
   protocol === ARCTIC_PROTOCOL ||
   (protocol === KERNEL_PROTOCOL && (table === 0 ? isOwnMark(fwmark) : isOwnTable(table)));
 
-/** An earlier agent has left it. It works, and is replaced by one that no network manager deletes. */
+/** An agent of 1.x has left it. It works, and is replaced by one that no network manager deletes. */
 export const isReleased = ({ protocol }: PolicyRule | Route): boolean => protocol === ARCTIC_PROTOCOL;

@@ -1,7 +1,10 @@
 /** Hosts on which others route, mark and filter too: what they have set up, before the agent or after it, keeps working with it. */
 import t from 'tap';
 import { assignNumbers } from '../../../projections/desired/numbers.ts';
-import { releaseRouting } from '../../../src/reconcilers/release-routing.ts';
+import { ARCTIC_PROTOCOL } from '../../../src/kernel/rt/schema.ts';
+import { isOwnRule } from '../../../src/reconcilers/ownership.ts';
+import { toRouteRequest } from '../../../src/reconcilers/policy-routes.ts';
+import { toRuleRequest } from '../../../src/reconcilers/policy-rules.ts';
 import { exactly } from '../../patterns.ts';
 import { commandOf, obstaclesOf } from '../firewalls/survey.ts';
 import { joinByVeth, makeSpaces, mayMakeNamespaces } from '../netns.ts';
@@ -69,7 +72,7 @@ t.test('the rules of an older version are replaced, wherever they stand', async 
   t.notMatch(await ip('-6', 'rule'), /^4100:/m);
 });
 
-t.test('a stop leaves the rules as older versions know them, and a start takes them over', async (t) => {
+t.test('a start takes over the rules as an agent of 1.x has left them', async (t) => {
   const lab = await makeLab(t);
   const { pass } = firewallOf(lab);
   await lab.startEngine();
@@ -80,7 +83,13 @@ t.test('a stop leaves the rules as older versions know them, and a start takes t
       .filter((line) => /0x41|^local/.test(line));
   const running = await shown();
   t.equal(running.filter((line) => line.includes('proto kernel')).length, 8);
-  await releaseRouting(lab.kernel.rt);
+  const { rt } = lab.kernel;
+  for (const rule of (await rt.rules()).filter(isOwnRule).map(toRuleRequest)) {
+    await rt.addRule({ ...rule, protocol: ARCTIC_PROTOCOL });
+    await rt.deleteRule(rule);
+  }
+  for (const route of await rt.routes({ table: 4100 }))
+    await rt.addRoute({ ...toRouteRequest(route, 'local'), protocol: ARCTIC_PROTOCOL });
   t.strictSame(
     await shown(),
     running.map((line) => line.replace('proto kernel', 'proto 200')),

@@ -20,6 +20,7 @@ import t, { type Test } from 'tap';
 import { makeBackup } from '../../../cli/files/backup-archive.ts';
 import { hasBackup, markBackup } from '../../../cli/files/backup-mark.ts';
 import { obstacleToUser } from '../../../cli/setup/account.ts';
+import { renderUnit } from '../../../cli/setup/unit.ts';
 import { openLog, openLogReader } from '../../../events/log/log.ts';
 import { accountOver } from '../../../events/log/owner.ts';
 import { IN_NEW_NETWORK } from '../../../ops/lab/sysctl-baseline.ts';
@@ -33,8 +34,8 @@ import { temporaryDirectory } from '../events/given-log.ts';
 
 const ROOT_ONLY = { skip: process.getuid?.() === 0 ? false : 'changing owners needs root' };
 const AS_USER = `setpriv --reuid=${LAB_USER} --regid=${LAB_USER} --clear-groups`;
-/** As the units before 1.8 run. */
-const AS_OLDER_AGENT = 'setpriv --bounding-set=-all --inh-caps=-all';
+/** As a unit without a user runs. */
+const AS_CONFINED_ROOT = 'setpriv --bounding-set=-all --inh-caps=-all';
 
 function open(directory: string) {
   const signer = loadOrCreatePeerKey(join(directory, 'peer.key'), { random: systemRandom });
@@ -113,7 +114,7 @@ t.test('the user gets its own files, and no setting', ROOT_ONLY, async (t) => {
     'ln -sf arctic.env tls/new',
   ];
   t.strictSame(can(AS_USER, [...allowed, ...forbidden]), allowed);
-  t.same(can(AS_OLDER_AGENT, ['cat config/guard.json']), ['cat config/guard.json'], 'an older boot guard');
+  t.same(can(AS_CONFINED_ROOT, ['cat config/guard.json']), ['cat config/guard.json'], 'an older boot guard');
 });
 
 t.test("root follows none of the user's links", ROOT_ONLY, async (t) => {
@@ -212,12 +213,6 @@ t.test("a directory of root that still has the user's links is not trusted", ROO
   t.equal(sh('find data config/guard ! -uid 0 -o -perm /022 -o ! -type f ! -type d').stdout, '');
 });
 
-t.test('an older unit finishes an interrupted take-back', ROOT_ONLY, async (t) => {
-  const { sh } = interrupted(t);
-  const giveBack = `sh '${installedPath('ops/systemd/older-agent.sh')}' give-back`;
-  t.match(sh(`${giveBack}; find data ! -uid 0 -o ! -type f ! -type d`), { status: 0, stdout: /^$/ });
-});
-
 t.test('a hard link stops the take-back, and the unit does not lend its file', ROOT_ONLY, async (t) => {
   const { dataDir, configDir, closed, prepare } = host(t);
   const [secret, name] = [join(closed, 'peer.key'), join(dataDir, 'alive.mark')];
@@ -233,17 +228,21 @@ t.test('a hard link stops the take-back, and the unit does not lend its file', R
   t.equal(statSync(join(dataDir, 'arctic.db')).uid, 0);
 });
 
-t.test('an older unit gets every file back, and no drop-in stays', ROOT_ONLY, async (t) => {
-  const { dataDir, closed, sh, prepare, link, can } = host(t);
+t.test('a unit without a user gets every file back', ROOT_ONLY, async (t) => {
+  const { dataDir, configDir, closed, prepare, link, can } = host(t);
   prepare();
   link(join(dataDir, 'alive.mark'), join(closed, 'peer.key'));
-  const copy = '/etc/systemd/system/arctic.service.d/older-agent.sh';
-  const { stdout, stderr } = sh(`sh '${installedPath('ops/systemd/older-agent.sh')}' install
-    ARCTIC_TLS_COPIES=/run/arctic sh ${copy} give-back; stat -c %u data
-    sh ${copy} give-back; find /etc/systemd/system data config -mindepth 1 '(' ! -uid 0 -o -type l -o -name '*service*' ')'`);
-  t.same([stdout, stderr], [`${LAB_USER}\n`, '']);
+  const layout = {
+    program: ['/usr/bin/arctic', 'agent'],
+    environmentFile: '',
+    dataDir,
+    configDir,
+    environment: {},
+  };
+  t.match(renderUnit({ ...layout, asRoot: true }), /^ExecStartPre=-\+\/usr\/bin\/arctic agent --take-back$/m);
+  takeBack({ dataDir, configDir });
   const needed = 'cat data/peer.key && : >>data/arctic.db && : >config/new && grep guard config/guard.json';
-  t.same(can(AS_OLDER_AGENT, [needed]), [needed]);
+  t.same(can(AS_CONFINED_ROOT, [needed]), [needed]);
 });
 
 t.test('directories that cannot be divided keep the agent as root', ROOT_ONLY, async (t) => {

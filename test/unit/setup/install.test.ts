@@ -50,7 +50,6 @@ t.test('install below a root writes everything once, and says what it left to do
   t.equal(statSync(join(root, ENV)).mode & 0o777, 0o600);
   const unit = readFileSync(join(root, UNIT), 'utf8');
   t.match(unit, /^ExecStart=\S+ .*main\.[jt]s"? agent$/m);
-  t.match(unit, /^ExecStopPost=-\/bin\/sh .*main\.[jt]s"? agent --release-rules$/m);
   t.match(unit, /^ExecStartPre=-\+install .*80-arctic\.rules"? \/run\/udev\/rules\.d\//m);
   t.match(
     unit,
