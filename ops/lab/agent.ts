@@ -17,7 +17,7 @@ export interface AgentOptions {
   readonly configDir?: string;
   /** Settings beside or instead of the lab's own; undefined takes one away. An empty PATH is the agent's alone. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** Another `arctic` than that of this tree: an older build, or next-release.ts. */
+  /** Another `arctic` than that of this tree, such as a release. */
   readonly program?: readonly string[];
   /** Runs it as systemd would with FileDescriptorStoreMax=, so that `restartAgent` keeps its connections. */
   readonly descriptorStore?: boolean;

@@ -33,8 +33,6 @@ import { Unwinding } from './unwinding.ts';
 export interface StartOptions {
   /** How much of the event log is verified first; default `tail`. */
   readonly verify?: 'tail' | 'full';
-  /** Protocol versions spoken to peers; those of this release unless a test stands for another one. */
-  readonly protocols?: readonly number[];
   /** Keeps connections through a restart. Without it a stop resets them. */
   readonly store?: DescriptorStore | undefined;
   /** See `MachineDeps.rewind`. */

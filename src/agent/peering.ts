@@ -30,10 +30,7 @@ import { watchWaitingFlows } from './waiting-flows.ts';
 
 export type Peering = Awaited<ReturnType<typeof wirePeering>>;
 
-export async function wirePeering(
-  core: Core,
-  { protocols, rewind }: Pick<GossipDeps, 'protocols' | 'rewind'>,
-) {
+export async function wirePeering(core: Core, { rewind }: Pick<GossipDeps, 'rewind'>) {
   const { platform, settings, logger, undo, clock, random, version, addon, kernel } = core;
   const { identity, log, projections, views, licenseTrust } = core;
   const advertise = () => {
@@ -158,7 +155,6 @@ export async function wirePeering(
       uplinkHosts,
       standbys,
       rewind,
-      ...(protocols === undefined ? {} : { protocols }),
       dataPlane: { ...tries.plane, inUse: addresses.inUse, isWithoutUdp: tunnel.isOverLink },
     },
   );

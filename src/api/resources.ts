@@ -81,7 +81,7 @@ export function peerResource(context: ApiContext, peer: PeerView, seen = context
     calls_back: context.traffic.callsBack(peer.id),
     ...fallbacksOf(context, peer),
     reached_by: observed.reached_by ?? null,
-    ...(observed.hybrid !== undefined && { key_exchange: observed.hybrid ? 'X25519+ML-KEM-768' : 'X25519' }),
+    ...(observed.has_session && { key_exchange: 'X25519+ML-KEM-768' }),
     reached_through: observed.reached_by === 'member' ? (observed.through ?? []) : [],
   };
 }

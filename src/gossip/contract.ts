@@ -163,8 +163,7 @@ export interface PeerObservation {
   readonly cut_off?: PeerReason | undefined;
   /** How requests reach the peer's API. Null or absent: they do not. */
   readonly reached_by?: 'direct' | 'held' | 'member' | null;
-  /** The keys of the current session follow from ML-KEM too. Absent without a session. */
-  readonly hybrid?: boolean | undefined;
+  readonly has_session?: boolean;
   /** The members that pass them on. */
   readonly through?: readonly PeerId[];
   /** Another branch without a service with this host. Its outages are not recorded here. */

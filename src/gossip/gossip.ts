@@ -64,8 +64,6 @@ export interface GossipDeps {
   readonly dataPlane?: DataPlane;
   /** Kept beside the database (history-mark.ts). */
   readonly mark?: HistoryMark;
-  /** Protocol versions spoken; those of this release unless a test stands for another one. */
-  readonly protocols?: readonly number[];
   /** Opens this host's own connections. Without it the system's are used, and no connection is held. */
   readonly sockets?: {
     readonly dial: Dial;
@@ -196,7 +194,6 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       pathsChanged() {
         for (const listener of pathListeners) listener();
       },
-      ...(deps.protocols === undefined ? {} : { protocols: deps.protocols }),
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),

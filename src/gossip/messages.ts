@@ -233,7 +233,7 @@ export const Request = Type.Union([
   Type.Object({
     kind: Type.Literal('copy'),
     marks: Type.Array(Mark, { maxItems: 64 }),
-    /** The receiver first appends its damped events, because no later request may follow. 1.10 ignores it. */
+    /** The receiver first appends its damped events, because no later request may follow. */
     flush: Type.Optional(Type.Boolean()),
   }),
   /** Are the ports of the data planes open? With `found`, the sender's conclusion: closed from there to here, and from here to there. */

@@ -3,10 +3,8 @@
  * milliseconds; whatever measures the health of a peer is a multiple of it, so that one setting moves them all.
  */
 export const PROTOCOL = 2;
-/** From this protocol on, the handshake combines X25519 with ML-KEM-768. */
-export const HYBRID_PROTOCOL = 2;
-/** The protocols spoken: that of this release and of the one before it, so that a cluster is upgraded host by host. */
-export const PROTOCOLS: readonly number[] = [PROTOCOL, PROTOCOL - 1].filter((version) => version >= 1);
+/** A constant of every hello. An agent that has only protocol 1 therefore answers, and the refusal can name it and its version. */
+export const OFFERED_PROTOCOLS: readonly number[] = [PROTOCOL, 1];
 
 /** Largest request or answer on the wire, bytes. */
 export const MAX_BODY = 4 * 1024 * 1024;

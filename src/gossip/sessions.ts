@@ -12,8 +12,6 @@ export interface Session {
   /** Which side of the handshake this host was: names its sending keys. */
   readonly side: Direction;
   readonly keys: PairKeys;
-  /** The keys follow from ML-KEM too. */
-  readonly isHybrid?: boolean;
   /** Monotonic milliseconds. */
   readonly establishedAt: number;
   /** The peer's wall clock minus ours at the handshake, ms. */
@@ -121,13 +119,6 @@ export function createSessions(deps: { readonly local: PeerId; readonly monotoni
       peerId: session.peerId,
       key: session.keys.carrier,
       initiator: session.side === 'initiator',
-      resumes: true,
-      chacha: true,
-      paths: true,
-      rests: true,
-      briefAcks: true,
-      spills: true,
-      tunnelLinks: true,
     };
     carrierKeys.set(session, key);
     return key;

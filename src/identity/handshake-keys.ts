@@ -28,7 +28,7 @@ export interface HandshakeHello {
   readonly challenge: string;
   /** base64, 32 bytes. */
   readonly ephemeral: string;
-  /** base64: the ML-KEM-768 encapsulation key, if `protocols` has one from 2 on. */
+  /** base64: the ML-KEM-768 encapsulation key. An agent that sends none is refused. */
   readonly ml_kem?: string;
   /** Sender's wall clock, milliseconds since the epoch. */
   readonly time: number;
@@ -79,8 +79,8 @@ export function transcriptOf(hello: HandshakeHello, answer: HandshakeAnswer): Ui
     answer.ephemeral,
     String(answer.time),
     ...partyFields(answer.from),
-    // An agent of protocol 1 ignores the offered key.
-    ...(answer.protocol === 1 ? [] : [hello.ml_kem ?? '', answer.ml_kem ?? '']),
+    hello.ml_kem ?? '',
+    answer.ml_kem ?? '',
   ];
   const length = Buffer.alloc(4);
   for (const field of fields) {

@@ -29,7 +29,7 @@ export type Welcome = Static<typeof Welcome>;
 
 export const Question = Type.Object({
   counters: Type.Optional(Type.Literal(true)),
-  /** The exit begins its half of the call (call.ts). An exit before 1.8 ignores this. */
+  /** The exit begins its half of the call (call.ts). */
   call: Type.Optional(Type.Literal(true)),
 });
 

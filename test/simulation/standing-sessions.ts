@@ -18,7 +18,6 @@ export function sessionWith(peerId: PeerId): Session {
   let session = made.get(peerId);
   if (session === undefined) {
     session = newSession({
-      version: 'v1.11.0',
       peerId,
       side: 'initiator',
       keys,

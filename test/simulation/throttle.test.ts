@@ -25,7 +25,6 @@ function pair(seed: number) {
     policer: between(0, 2) < 1,
     demand: Infinity,
     tcpPhase: 'up' as Phase,
-    modelled: true,
     /** Calls use up a policer on UDP, so KCP delivers nothing. */
     calls: false,
   };
@@ -40,9 +39,8 @@ function pair(seed: number) {
     clock: time.clock(),
     peers: () => ['exit'],
     evidence: () => ({
-      path: { state: 'up', roundTripMs: rtt, loss: 0.05, lossSamples: state.modelled ? 0 : 1_000 },
+      path: { state: 'up', roundTripMs: rtt, loss: 0.05, lossSamples: 0 },
       line,
-      modelled: state.modelled,
       traffic: { carried: { ...carried }, tcp: state.tcpPhase },
     }),
     changed(_, choice) {
@@ -188,12 +186,7 @@ onEveryLine('a line whose rate jumps does not flap', ({ state, between, run }) =
 
 onEveryLine('nothing is compared without need or means', ({ state, run }) => {
   Object.assign(state, { policer: true, kcp: 2e6 });
-  const changes = [
-    { demand: 0 },
-    { demand: 1e6 },
-    { demand: Infinity, tcpPhase: 'down' },
-    { tcpPhase: 'up', modelled: false },
-  ].map((change) => {
+  const changes = [{ demand: 0 }, { demand: 1e6 }, { demand: Infinity, tcpPhase: 'down' }].map((change) => {
     Object.assign(state, change);
     return run(3 * MINUTE).changes;
   });

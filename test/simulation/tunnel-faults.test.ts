@@ -3,36 +3,22 @@ import t from 'tap';
 import { BOTH, FOREVER, onEveryPair } from './tunnel/pairs.ts';
 import type { Line } from './tunnel/site.ts';
 
-/** With this seed, the line that only sends is the faster one, so an older exit answers nowhere else. */
-const ANSWERS_DRAWN_AWAY = [8];
-
-for (const older of [false, true])
-  for (const deafTo of BOTH)
-    onEveryPair(
-      t,
-      `a line that drops all from the ${deafTo} fails${older ? ', with an older exit' : ''}`,
-      (draw) => {
-        const [first, second] = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })];
-        const site = draw.site({ lines: [first, second], older });
-        site.run(10_000, BOTH);
-        const used = site.lineOf('site') as Line;
-        used.deafTo = deafTo;
-        const { pause } = site.run(10_000, BOTH);
-        // Such an exit answers on the other line, so the site must try this one now and then.
-        const isBlind = older && deafTo === 'exit';
-        if (isBlind) site.run(100_000, BOTH);
-        const later = site.run(30_000, BOTH);
-        const isDown = site
-          .reportsOn(used)
-          .every(({ phase, cause }) => phase === 'down' && cause === 'silent');
-        return {
-          [`the pause is ${pause} ms`]: pause < 4_000,
-          [`${later.moves} later moves`]: later.moves === 0 && later.pause < 200,
-          'it is down': isDown || isBlind,
-        };
-      },
-      ANSWERS_DRAWN_AWAY,
-    );
+for (const deafTo of BOTH)
+  onEveryPair(t, `a line that drops all from the ${deafTo} fails`, (draw) => {
+    const [first, second] = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })];
+    const site = draw.site({ lines: [first, second] });
+    site.run(10_000, BOTH);
+    const used = site.lineOf('site') as Line;
+    used.deafTo = deafTo;
+    const { pause } = site.run(10_000, BOTH);
+    const later = site.run(30_000, BOTH);
+    const isDown = site.reportsOn(used).every(({ phase, cause }) => phase === 'down' && cause === 'silent');
+    return {
+      [`the pause is ${pause} ms`]: pause < 4_000,
+      [`${later.moves} later moves`]: later.moves === 0 && later.pause < 200,
+      'it is down': isDown,
+    };
+  });
 
 onEveryPair(t, 'a narrow line is fitted, and narrows the tunnel only while it carries', (draw) => {
   const [wide, narrow] = [draw.line(), draw.line({ standby: true, mtu: 1_420 })];
@@ -71,16 +57,15 @@ for (const mtu of [600, 1_300])
       };
     });
 
-for (const older of [false, true])
-  onEveryPair(t, `the last line moves to a fresh port${older ? ', also to an older exit' : ''}`, (draw) => {
-    const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })] as const;
-    const site = draw.site({ lines, older });
-    site.run(10_000, BOTH);
-    lines[0].deadUntil = FOREVER;
-    lines[1].stale = true;
-    const { pause } = site.run(30_000, BOTH);
-    return { [`the pause is ${pause} ms`]: pause < 5_000 };
-  });
+onEveryPair(t, 'the last line moves to a fresh port', (draw) => {
+  const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.5 })] as const;
+  const site = draw.site({ lines });
+  site.run(10_000, BOTH);
+  lines[0].deadUntil = FOREVER;
+  lines[1].stale = true;
+  const { pause } = site.run(30_000, BOTH);
+  return { [`the pause is ${pause} ms`]: pause < 5_000 };
+});
 
 onEveryPair(t, 'a path that has never answered is down at both ends', (draw) => {
   const dead = draw.line({ deadUntil: FOREVER, standby: draw.between(0, 1) < 0.5 });

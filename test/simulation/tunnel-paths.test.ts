@@ -6,13 +6,7 @@ import type { Line } from './tunnel/site.ts';
 /** With this seed, the site hears the exit's echo before any answer to its own. */
 const FIRST_ANSWER_LOST = [114];
 
-for (const shape of [
-  'two lines',
-  'a standby',
-  'one bottleneck',
-  'two lines at each end',
-  'an older exit',
-] as const)
+for (const shape of ['two lines', 'a standby', 'one bottleneck', 'two lines at each end'] as const)
   onEveryPair(t, `a silent death pauses a call for under a second: ${shape}`, (draw) => {
     const first = draw.line();
     const second = draw.line({
@@ -21,7 +15,7 @@ for (const shape of [
     });
     const near = () => draw.line({ rttMs: draw.between(1, 10), jitterMs: 0, loss: 0 });
     const exitLines = shape === 'two lines at each end' ? [near(), near()] : [];
-    const site = draw.site({ lines: [first, second], exitLines, older: shape === 'an older exit' });
+    const site = draw.site({ lines: [first, second], exitLines });
     const talkers = draw.talkers();
     site.run(draw.between(3_000, 90_000));
     site.run(draw.between(1_000, 20_000), talkers);
@@ -49,14 +43,13 @@ onEveryPair(t, 'the exit stays reachable when the line in use dies at rest', (dr
   return { 'it is never down': !phases.has('down'), 'it is up': site.phase() === 'up' };
 });
 
-for (const older of [false, true])
-  onEveryPair(t, `a call begins on any one line${older ? ', also to an older exit' : ''}`, (draw) => {
-    const standby = draw.between(0, 1) < 0.5;
-    const lines = [draw.line({ deadUntil: FOREVER }), draw.line({ standby, rttMs: draw.between(10, 600) })];
-    const site = draw.site({ lines, older });
-    site.run(standby ? 5_000 : 3_000, BOTH);
-    return { 'both ends hear it': site.run(5_000, BOTH).pause < 400 };
-  });
+onEveryPair(t, 'a call begins on any one line', (draw) => {
+  const standby = draw.between(0, 1) < 0.5;
+  const lines = [draw.line({ deadUntil: FOREVER }), draw.line({ standby, rttMs: draw.between(10, 600) })];
+  const site = draw.site({ lines });
+  site.run(standby ? 5_000 : 3_000, BOTH);
+  return { 'both ends hear it': site.run(5_000, BOTH).pause < 400 };
+});
 
 onEveryPair(t, 'gaps of 100 to 300 ms cause no flapping', (draw) => {
   const lines = [draw.line(), draw.line({ standby: draw.between(0, 1) < 0.3 })];
@@ -135,11 +128,3 @@ onEveryPair(
   },
   FIRST_ANSWER_LOST,
 );
-
-onEveryPair(t, "probes hardly move an older exit's return path", (draw) => {
-  const lines = [draw.line(), draw.line()] as const;
-  const site = draw.site({ lines, older: true });
-  site.run(10_000);
-  const { packetsOn } = site.run(120_000, ['exit']);
-  return { 'under 1 % takes the second line': packetsOn(lines[1]) < packetsOn(lines[0]) / 100 };
-});

@@ -36,7 +36,7 @@ export class Budget {
     const sent =
       after.sentWireBytes - before.sentWireBytes + headers * (after.sentDatagrams - before.sentDatagrams);
     this.#limit = Math.min(MAX_CREDIT, daily / 4);
-    // An older peer probes at its own rate. The answers leave no debt beyond a day's share.
+    // The peer chooses the rate of its probes. The answers leave no debt beyond a day's share.
     this.#credit = Math.max(-daily, Math.min(this.#limit, this.#credit + (daily * ms) / DAY_MS - sent));
   }
 }

@@ -55,10 +55,8 @@ export interface TunnelKeys {
 
 /** Keys of pairs, from the handshake. */
 export interface TunnelKeySource {
-  /** The session to send under; undefined before a handshake. `paths`: the peer's agent tells paths apart. */
-  current(
-    peerId: string,
-  ): { readonly sessionId: string; readonly paths?: boolean; readonly tunnelLinks?: boolean } | undefined;
+  /** The session to send under; undefined before a handshake. */
+  current(peerId: string): { readonly sessionId: string } | undefined;
   /** Keys of the current session for an epoch, 0 to 2^32 - 1. */
   tunnelKeys(peerId: string, epoch: number): TunnelKeys | undefined;
   /** Called when `current` has a new answer. */
@@ -110,7 +108,7 @@ export interface TunnelPeerStats {
   };
   /** Datagrams the peer sent that did not come. */
   readonly lost: number;
-  /** Only of a peer that repairs loss. The parity is that which this host has sent, with its IP headers. */
+  /** Only of a peer that has been heard. The parity is that which this host has sent, with its IP headers. */
   readonly loads?: { readonly out: LoadCounts; readonly in: LoadCounts; readonly parityBytes: number };
   readonly dropped: {
     /** No key or endpoint yet. */
@@ -176,7 +174,7 @@ export interface TunnelEngine {
   /** Uses the link, or closes it. */
   attachLink(link: TunnelLink): void;
   stats(): TunnelStats;
-  /** Sends a small datagram as a call does, which the peer counts and drops. False without a peer that repairs loss. */
+  /** Sends a small datagram as a call does, which the peer counts and drops. False until the peer has been heard. */
   sendFiller(peerId: string): boolean;
   /** The source has opened this flow. With services in both directions, that decides the flow's service. Addresses are in hex. */
   noteOpener(

@@ -450,7 +450,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
 
     sendFiller(peerId) {
       const state = states.get(peerId);
-      if (life !== 'running' || state?.totals?.repairs !== 1) return false;
+      if (life !== 'running' || state?.heardAt === undefined) return false;
       return addon.tunnelProbe(slot, state.number, 0, FILLER_BYTES, FILLER, 0) === 0;
     },
 

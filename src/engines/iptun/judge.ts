@@ -31,8 +31,6 @@ const UNOPENED_MS = 30_000;
 const PROOF_MS = 3_000;
 const MAX_PROOF_MS = 24_000;
 const RELAPSE_MS = 120_000;
-/** An older peer answers on the path in use, so only a trial with traffic shows the way back. Each failed one pauses a call. */
-const MAX_BLIND_PROOF_MS = 600_000;
 /** Echoes whose median is the delay, and over which the loss fades. */
 const DELAY_ECHOES = 15;
 const LOSS_ECHOES = 200;
@@ -55,10 +53,8 @@ export interface Sight {
   readonly step: number;
   /** Whether full datagrams pass; undefined until a probe has shown it. */
   readonly fits: boolean | undefined;
-  /** Only without an endpoint: the time between the peer's echoes, or infinity if it may leave the path untried. */
+  /** Only without an endpoint: the time between the peer's echoes. */
   readonly opensWithin: number | undefined;
-  /** The peer answers on the path of the echo. */
-  readonly numbered: boolean;
 }
 
 export class Judge {
@@ -90,7 +86,6 @@ export class Judge {
   #samples = 0;
   #peak = { rtt: 0, at: NEVER };
   #proof = PROOF_MS;
-  #maxProof = MAX_PROOF_MS;
   #provenAt = NEVER;
   #failedAt: number | undefined;
   /** Its death is older than the peer's return. */
@@ -125,14 +120,13 @@ export class Judge {
     this.failing = 0;
   }
 
-  observe(now: number, { totals, step, fits, opensWithin, numbered }: Sight): void {
+  observe(now: number, { totals, step, fits, opensWithin }: Sight): void {
     const before = this.#totals;
     this.#totals = totals;
     this.#age += step;
     if (totals.receivedDatagrams !== before.receivedDatagrams) this.heardAt = now;
     if (this.overdue > 0) this.failing += step;
     if (totals.echoes !== before.echoes) this.#answered(now, totals, totals.echoes - before.echoes);
-    this.#maxProof = numbered ? MAX_PROOF_MS : MAX_BLIND_PROOF_MS;
     this.#judge(now);
     this.works = this.answers > 0 && fits !== false;
     this.proven = this.works && fits === true && now >= this.#provenAt;
@@ -189,13 +183,13 @@ export class Judge {
     if (!this.stalled) return;
     const queue = now - this.#peak.at > PEAK_MS ? 0 : 1.25 * this.#peak.rtt;
     const silent = now - Math.max(this.heardAt, first) >= Math.max(SILENCE_MS, queue);
-    if (silent || span >= LONGEST_QUEUE_MS) this.die(now);
+    if (silent || span >= LONGEST_QUEUE_MS) this.#die(now);
   }
 
-  die(now: number): void {
+  #die(now: number): void {
     if (this.dead) return;
     this.dead = true;
     this.answers = 0;
-    this.#proof = now - this.#provenAt < RELAPSE_MS ? Math.min(2 * this.#proof, this.#maxProof) : PROOF_MS;
+    this.#proof = now - this.#provenAt < RELAPSE_MS ? Math.min(2 * this.#proof, MAX_PROOF_MS) : PROOF_MS;
   }
 }

@@ -22,8 +22,6 @@ interface PathState {
   readonly fallback: LinkFallback;
   checkedAt: number;
   totals: PathTotals;
-  /** A peer before 1.7 sends all as path 0. This part of it counts for this path, which was in use; path 0 has the negative sum. */
-  credit: Record<(typeof CREDITED)[number], number>;
 }
 
 export interface Steered {
@@ -34,15 +32,8 @@ export interface Steered {
 }
 
 const AT_REST: Steered = { changed: false, probes: [], links: [] };
-const CREDITED = ['receivedDatagrams', 'receivedWireBytes', 'receivedLoads'] as const;
 const addressOf = (path: PathState): Address | undefined => path.totals.endpoint ?? path.endpoint.to;
 const waits = (path: PathState): boolean => (path.config ? path.config.ip : path.endpoint.to) === undefined;
-
-function credited({ totals, credit }: PathState): PathTotals {
-  const sum = { ...totals };
-  for (const count of CREDITED) sum[count] += credit[count];
-  return sum;
-}
 
 export class PeerPaths {
   readonly #mtuOf: (to: Address, mark: number | undefined) => number | undefined;
@@ -51,7 +42,6 @@ export class PeerPaths {
   readonly #zero = this.#stateOf(0);
   #further: readonly PathState[] = [];
   readonly #steering = new Steering();
-  #numbered = false;
   /** The steering as it was last published. */
   #shown: SnapshotPaths | undefined;
   #restsUntil = Number.NEGATIVE_INFINITY;
@@ -98,7 +88,6 @@ export class PeerPaths {
       fallback: new LinkFallback(),
       checkedAt: Number.NEGATIVE_INFINITY,
       totals: NO_TOTALS,
-      credit: { receivedDatagrams: 0, receivedWireBytes: 0, receivedLoads: 0 },
     };
     this.#all.set(number, state);
     return state;
@@ -159,7 +148,6 @@ export class PeerPaths {
   }
 
   count(paths: readonly PathTotals[]): void {
-    const calls = this.#calls;
     const hasNoChoice = this.#further.length === 0 && this.phase === 'up';
     for (const totals of paths) {
       const path = this.#stateOf(totals.number);
@@ -176,11 +164,6 @@ export class PeerPaths {
       }
       if (totals.endpoint?.address !== path.totals.endpoint?.address)
         path.checkedAt = Number.NEGATIVE_INFINITY;
-      if (path === this.#zero && path !== calls && !this.#numbered)
-        for (const count of CREDITED) {
-          calls.credit[count] += totals[count] - path.totals[count];
-          path.credit[count] -= totals[count] - path.totals[count];
-        }
       path.totals = totals;
     }
   }
@@ -188,7 +171,6 @@ export class PeerPaths {
   /** Call it ten times a second, except while it rests. */
   steer(now: number, peer: SteeredPeer): Steered {
     if (now < this.#restsUntil) return AT_REST;
-    this.#numbered = peer.numbered;
     const paths = [...this.#further, this.#zero].map((path) => {
       this.#route(path, now);
       return {
@@ -197,7 +179,7 @@ export class PeerPaths {
         sharers: path.config?.sharers ?? 1,
         waits: waits(path),
         hasEndpoint: addressOf(path) !== undefined,
-        totals: path.credit.receivedDatagrams > 0 ? credited(path) : path.totals,
+        totals: path.totals,
         size: path.size,
       };
     });
@@ -207,7 +189,6 @@ export class PeerPaths {
     this.#shown = after;
     const changed =
       before?.calls !== after.calls ||
-      before.numbered !== after.numbered ||
       after.further.some(({ takesBulk, bytesPerSecond }, at) => {
         const shown = before.further[at];
         return shown?.takesBulk !== takesBulk || shown.bytesPerSecond !== bytesPerSecond;
@@ -254,7 +235,6 @@ export class PeerPaths {
   snapshot(): SnapshotPaths {
     return {
       endpoint: this.#zero.endpoint,
-      numbered: this.#numbered,
       calls: this.#calls.number,
       further: this.#further.map(({ number, config, endpoint }) => {
         const { carries, bytesPerSecond } = this.#steering.of(number);
@@ -274,7 +254,7 @@ export class PeerPaths {
     const steering = this.#steering;
     if (this.#further.length === 0) return undefined;
     const falls = this.#calls === this.#zero && addressOf(this.#zero) !== undefined;
-    return [...this.#further, ...(falls ? [this.#zero] : [])].map(({ number, totals, credit, size }) => {
+    return [...this.#further, ...(falls ? [this.#zero] : [])].map(({ number, totals, size }) => {
       return {
         peerId,
         number,
@@ -283,7 +263,7 @@ export class PeerPaths {
         ...(size.narrowedTo !== undefined && { narrowedTo: size.narrowedTo }),
         ...(totals.link === LINK.open && { isOverLink: true }),
         sentBytes: totals.sentWireBytes,
-        receivedBytes: totals.receivedWireBytes + credit.receivedWireBytes,
+        receivedBytes: totals.receivedWireBytes,
         ...(totals.receivedDatagrams > 0 && totals.endpoint && { remoteIp: totals.endpoint.address }),
       };
     });

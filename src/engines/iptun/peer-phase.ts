@@ -6,13 +6,11 @@ import type { Judge } from './judge.ts';
 const LOST_MS = 7_000;
 /** The same before the first answer, which also waits for a session. */
 const START_MS = 10_000;
-/** The same for an exit that answers no probes. It sends a keepalive every 25 s, and two may be lost. */
-const SILENT_MS = 80_000;
 /** Answers that end an outage. They are asked for a tenth of a second apart, so a line that passes a stray probe ends none. */
 const RECOVERY = 3;
 
-/** Only the tunnel to an exit of this host can be down. A `mute` one is too old to answer probes. */
-export type Role = 'exit' | 'mute' | 'other';
+/** Only the tunnel to an exit of this host can be down. */
+export type Role = 'exit' | 'other';
 
 export class PeerPhase {
   phase: Phase = 'probing';
@@ -22,13 +20,13 @@ export class PeerPhase {
   #limit = START_MS;
 
   /** `calls`: the judge of the path in use, which is the best one. `isWell`: a path has just given a sign that counts. */
-  observe(step: number, role: Role, calls: Judge, isWell: boolean, isMute: boolean): void {
+  observe(step: number, role: Role, calls: Judge, isWell: boolean): void {
     if (isWell) [this.#failing, this.#limit] = [0, LOST_MS];
-    else if (isMute || calls.overdue > 0 || !calls.works) this.#failing += step;
-    if (this.#failing >= (isMute || role === 'mute' ? SILENT_MS : this.#limit)) this.lost = true;
-    else if (isMute || (calls.works && calls.answers >= RECOVERY)) this.lost = false;
-    if (this.lost && role !== 'other') this.phase = 'down';
-    else if (isMute || calls.works) this.phase = 'up';
+    else if (calls.overdue > 0 || !calls.works) this.#failing += step;
+    if (this.#failing >= this.#limit) this.lost = true;
+    else if (calls.works && calls.answers >= RECOVERY) this.lost = false;
+    if (this.lost && role === 'exit') this.phase = 'down';
+    else if (calls.works) this.phase = 'up';
     else this.phase = calls.pending ? 'probing' : 'suspect';
   }
 }

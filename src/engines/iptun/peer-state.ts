@@ -25,8 +25,7 @@ export interface PeerState {
   fit: Fit;
   readonly paths: PeerPaths;
   role: Role;
-  /** By its last session: it tells paths apart. */
-  numbered: boolean;
+  /** It has had a session. */
   takesLinks: boolean;
   /** Monotonic; undefined for never. */
   heardAt: number | undefined;
@@ -45,7 +44,6 @@ export const newPeerState = (
   policy: undefined,
   fit: UNKNOWN_FIT,
   role: 'other',
-  numbered: false,
   takesLinks: false,
   heardAt: undefined,
   phase: 'probing',
@@ -80,16 +78,8 @@ export function steer(
   session: ReturnType<TunnelKeySource['current']>,
   answersOnly: (path: number) => boolean,
 ): Steered {
-  if (session !== undefined) state.numbered = session.paths === true;
-  if (session !== undefined) state.takesLinks = session.tunnelLinks === true;
-  const { numbered, takesLinks, role } = state;
-  return state.paths.steer(now, {
-    numbered,
-    takesLinks,
-    answers: state.totals?.answersProbes === 1,
-    role,
-    answersOnly,
-  });
+  state.takesLinks ||= session !== undefined;
+  return state.paths.steer(now, { takesLinks: state.takesLinks, role: state.role, answersOnly });
 }
 
 /** When time alone gives `look` or `steer` work again. */

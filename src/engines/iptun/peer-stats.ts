@@ -58,13 +58,14 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
       wireBytes: sumOf(totals, 'receivedWireBytes'),
     },
     lost: totals?.lost ?? 0,
-    ...(totals?.repairs === 1 && {
-      loads: {
-        out: { sent: totals.loadsOut, lost: totals.lostOut, repaired: totals.repairedOut },
-        in: { sent: totals.loadsIn, lost: totals.lostIn, repaired: totals.repairedIn },
-        parityBytes: totals.parityBytes,
-      },
-    }),
+    ...(totals &&
+      sumOf(totals, 'receivedDatagrams') > 0 && {
+        loads: {
+          out: { sent: totals.loadsOut, lost: totals.lostOut, repaired: totals.repairedOut },
+          in: { sent: totals.loadsIn, lost: totals.lostIn, repaired: totals.repairedIn },
+          parityBytes: totals.parityBytes,
+        },
+      }),
     dropped: {
       unready: totals?.droppedUnready ?? 0,
       socket: totals?.droppedSocket ?? 0,

@@ -52,8 +52,6 @@ export interface Duty {
   readonly waits: boolean;
   /** The peer probes for both ends. This end only makes sure that its own judge has had an answer, to be ready for a failover. */
   readonly answersOnly: boolean;
-  /** The peer answers on the path of the echo. */
-  readonly numbered: boolean;
 }
 
 export class Prober {
@@ -71,7 +69,7 @@ export class Prober {
   #follows = false;
   /** Since when the answers return on another path: the peer does not know this one yet. */
   #unknownSince: number | undefined;
-  #fresh = { at: NEVER, tries: 0 };
+  #freshAt = NEVER;
   #returnAt = NEVER;
   /** Undefined until it is drawn. */
   #turnAt: number | undefined;
@@ -90,7 +88,7 @@ export class Prober {
   /** The echo to send now, or a probe without a ticket that only makes both ends begin their period. */
   due(now: number, totals: PathTotals, duty: Duty): { ticket: number; targets: Target[] } | undefined {
     const judge = this.#judge;
-    this.#listen(now, totals, duty);
+    this.#listen(now, totals);
     const { period, budget, answersOnly } = duty;
     const since = now - this.#probedAt;
     const affords = budget?.lends !== false;
@@ -118,10 +116,10 @@ export class Prober {
     return { ticket: judge.echo(now), targets: returns ? ['configured'] : this.#targets(now, totals, duty) };
   }
 
-  #listen(now: number, { echoes, onFreshPort }: PathTotals, { numbered }: Duty): void {
+  #listen(now: number, { echoes, onFreshPort }: PathTotals): void {
     const { heardAt, answers } = this.#judge;
     const isAnswered = echoes !== this.#echoes;
-    if (isAnswered && numbered) this.#unknownSince ??= now;
+    if (isAnswered) this.#unknownSince ??= now;
     if (heardAt !== this.#heardAt) {
       this.#unknownSince = undefined;
       const wakes = heardAt - this.#heardAt >= FOLLOWS_FROM_MS;
@@ -145,7 +143,7 @@ export class Prober {
       return this.#probedAt + Math.min(period, 1_000 + (now - this.#unknownSince) / 4);
     if (alternates) {
       const { next, last, spread } = ALTERNATE_MS;
-      // A peer that does not wait for its turn is older, or misses this end's answers.
+      // A peer that does not wait for its turn misses this end's answers.
       if (this.#hearings > 1) return this.#probedAt + next;
       // The noise separates two ends whose echoes cross.
       const silence = this.#heard === false ? last + spread * noiseOf(totals) : next;
@@ -170,9 +168,8 @@ export class Prober {
     if (!dead || waits) return ['current'];
     const known: Target[] = roams > 0 ? ['configured', 'current'] : ['current'];
     const interval = Math.min(Math.max(FRESH_MS, failing / 4), MAX_FRESH_MS);
-    if (failing < FRESH_MS || now - this.#fresh.at < interval) return known;
-    this.#fresh = { at: now, tries: this.#fresh.tries + 1 };
-    // A peer before 1.8 answers all of them at the last one's port. That fails if a stale translation still lets datagrams out.
-    return this.#fresh.tries % 3 === 0 ? [...known, 'fresh'] : ['fresh', ...known];
+    if (failing < FRESH_MS || now - this.#freshAt < interval) return known;
+    this.#freshAt = now;
+    return ['fresh', ...known];
   }
 }

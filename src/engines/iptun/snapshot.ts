@@ -38,7 +38,6 @@ export interface SnapshotEndpoint {
 export interface SnapshotPaths {
   /** Of path 0. */
   readonly endpoint: SnapshotEndpoint;
-  readonly numbered: boolean;
   readonly calls: number;
   readonly further: readonly {
     readonly number: number;
@@ -114,7 +113,7 @@ function mappedAddress(address: string): Buffer {
   return bytes.length === 16 ? bytes : Buffer.concat([Buffer.alloc(10), Buffer.from([0xff, 0xff]), bytes]);
 }
 
-function encodePaths(out: Writer, { endpoint, numbered, calls, further }: SnapshotPaths): void {
+function encodePaths(out: Writer, { endpoint, calls, further }: SnapshotPaths): void {
   const encodeEndpoint = ({ to, token }: SnapshotEndpoint): void => {
     out.u16(to?.port ?? 0);
     out.bytes(to === undefined ? Buffer.alloc(16) : mappedAddress(to.address));
@@ -125,7 +124,6 @@ function encodePaths(out: Writer, { endpoint, numbered, calls, further }: Snapsh
   out.u8(further.length);
   encodeEndpoint(endpoint);
   if (further.length === 0) return;
-  out.u8(numbered ? 1 : 0);
   out.u8(calls);
   for (const path of further) {
     out.u8(path.number);

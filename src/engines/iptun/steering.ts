@@ -4,9 +4,6 @@
  *
  * Path 0 is the only path of hosts without uplinks, and otherwise the last resort. It leads to where the peer was last heard without
  * a number that this host knows.
- *
- * A peer before 1.7 answers to wherever its newest datagram came from. So it gets one path at a time, the first that works, and a
- * probe on that path follows each probe on another.
  */
 import type { PathEvidence, PathReport, Phase } from '../contract.ts';
 import { Budget, standbyPeriod } from './budget.ts';
@@ -52,10 +49,6 @@ const STAY_MS = 5_000;
 const MOST_STAY_MS = 160_000;
 /** Rates matter above this traffic, which a voice call does not reach, in bytes a second. */
 const SCOUTS_FROM = 24_000;
-/** An older peer's packets stay so long on each dead path: time for an echo with a long round trip. */
-const TURN_MS = 2_000;
-/** Version 1.4 answers no probe, and sends a keepalive every 25 s. */
-const MUTE_MS = 30_000;
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -74,12 +67,8 @@ export interface SteeredPath {
 }
 
 export interface SteeredPeer {
-  /** It tells paths apart. */
-  readonly numbered: boolean;
-  /** Its datagrams say that it answers probes. */
-  readonly answers: boolean;
   readonly role: Role;
-  /** It takes a TCP link in place of UDP. */
+  /** It has had a session, which a TCP link in place of UDP needs. */
   readonly takesLinks?: boolean;
   /** It probes this standby path for both ends (src/paths/standby.ts). */
   readonly answersOnly?: (path: number) => boolean;
@@ -137,16 +126,13 @@ export class Steering {
   #bulk: readonly Way[] = [];
   #ways: Way[] = [];
   #rank = RANK.none;
-  #mute = false;
   #better: { readonly way: Way; readonly since: number } | undefined;
   #movedAt = NEVER;
-  #turnedAt = NEVER;
   #stay = STAY_MS;
   #traffic = { at: NEVER, bytes: 0, heavy: false };
 
   #peer = new PeerPhase();
   #updatedAt: number | undefined;
-  #keepaliveAt = NEVER;
   /** When the pair last had traffic; undefined if that is now. */
   #usedAt: number | undefined;
   /** No verdict is near, so `update` need not be called before this time unless a count changes. */
@@ -172,7 +158,7 @@ export class Steering {
 
   verdict(number: number, now: number): PathEvidence & Pick<PathReport, 'phase' | 'carries' | 'rttMs'> {
     const { carries } = this.of(number);
-    const way = this.#mute ? undefined : this.#find(number);
+    const way = this.#find(number);
     if (way === undefined) return { phase: 'probing', carries, rttMs: null };
     const { judge, path, savedAt } = way;
     return {
@@ -190,7 +176,6 @@ export class Steering {
 
   /** Makes an echo due on that path, or on all. */
   greet(number?: number): void {
-    this.#keepaliveAt = NEVER;
     for (const { path, prober } of this.#ways) if (path.number === (number ?? path.number)) prober.greet();
   }
 
@@ -213,19 +198,13 @@ export class Steering {
     const answers = this.#answers();
     this.#ways = paths.map((path) => this.#observe(now, step, path, peer));
     this.#usedAt = Math.max(this.#usedAt ?? now, ...this.#ways.map(({ carriedAt }) => carriedAt));
-    const spare = this.#ways.at(-1) as Way;
-    this.#mute = !peer.numbered && !peer.answers && now - spare.judge.heardAt < MUTE_MS;
-    const calls = this.#mute ? spare : this.#choose(now, peer);
-    // An older peer's datagrams do not name their path, so hearing it excuses no stall.
-    const left = calls.path.number === this.calls ? undefined : this.#find(this.calls);
-    if (!peer.numbered && left?.judge.stalled) left.judge.die(now);
+    const calls = this.#choose(now);
     this.calls = calls.path.number;
-    const spreads = peer.numbered && (this.#rank === RANK.active || this.#rank === RANK.standby);
+    const spreads = this.#rank === RANK.active || this.#rank === RANK.standby;
     this.#bulk = spreads ? this.#ways.filter((way) => this.#rankOf(way) === this.#rank) : [];
     if (rank === RANK.none && this.#rank < rank) this.#retry();
-    const isWell = this.#mute ? spare.judge.heardAt === now : this.#answers() > answers;
-    this.#peer.observe(step, peer.role, calls.judge, isWell, this.#mute);
-    const probes = this.#mute ? this.#keepalive(now, spare) : this.#probes(now, calls, peer, size);
+    this.#peer.observe(step, peer.role, calls.judge, this.#answers() > answers);
+    const probes = this.#probes(now, calls, peer, size);
     this.restsUntil = probes.length > 0 ? now : now + this.#rest(now, calls, peer);
     return probes;
   }
@@ -235,7 +214,7 @@ export class Steering {
     const sleeps = calls.alternates && this.#ways.length === 1 && calls.path.totals.link === LINK.closed;
     let rest = this.#insists(calls, peer) ? 0 : sleeps ? PERIOD.rest : REST_MS;
     for (const { judge, prober, path, carriedAt } of this.#ways) {
-      if ((judge.awaits && !this.#mute) || path.size.checks) return 0;
+      if (judge.awaits || path.size.checks) return 0;
       if (prober.dueAt > now) rest = Math.min(rest, prober.dueAt - now);
       if (now - carriedAt <= CARRYING_MS) rest = Math.min(rest, this.#ways.length > 1 ? 0 : REST_MS / 2);
     }
@@ -262,7 +241,7 @@ export class Steering {
     }
   }
 
-  #observe(now: number, step: number, path: SteeredPath, { numbered, answersOnly }: SteeredPeer): Way {
+  #observe(now: number, step: number, path: SteeredPath, { answersOnly }: SteeredPeer): Way {
     const known = this.#find(path.number);
     // The last resort gets no echoes while it is not needed, so an older verdict on it is void.
     const isVoid = path.number === 0 && this.#rank < RANK.spare && known?.prober.dueAt !== NEVER;
@@ -279,8 +258,8 @@ export class Steering {
     const isOnlyOne = () => !this.#ways.some((one) => one.judge.works && one.path.size.passes === 'all');
     const fits = size.passes && (size.passes === 'all' || (size.passes === 'most' && isOnlyOne()));
     const period = standby ? standbyPeriod(sharers) : PERIOD.rest;
-    const opensWithin = path.hasEndpoint ? undefined : numbered ? period : Infinity;
-    way.judge.observe(now, { totals, step, fits, opensWithin, numbered });
+    const opensWithin = path.hasEndpoint ? undefined : period;
+    way.judge.observe(now, { totals, step, fits, opensWithin });
     if (isVoid || (way.judge.phase === 'down' && way.judge.dead)) size.doubt();
     return way;
   }
@@ -302,27 +281,21 @@ export class Steering {
     return judge.proven || path.number === this.calls ? RANK.shaky : RANK.unproven;
   }
 
-  #choose(now: number, { numbered }: SteeredPeer): Way {
+  #choose(now: number): Way {
     const current = this.#find(this.calls);
     // One uplink's death ends several paths, and the verdict on the one in use comes first.
     const rankOf = (way: Way) => (way !== current && way.judge.overdue > 1 ? RANK.none : this.#rankOf(way));
     this.#rank = Math.min(...this.#ways.map(rankOf));
-    if (this.#rank === RANK.none) return this.#guess(now, current, numbered);
+    if (this.#rank === RANK.none) return this.#guess(now, current);
     const equals = this.#ways.filter((way) => rankOf(way) === this.#rank);
-    const best = (numbered ? least(equals, costOf) : equals[0]) as Way;
-    if (!numbered || current === undefined || !equals.includes(current)) return best;
+    const best = least(equals, costOf) as Way;
+    if (current === undefined || !equals.includes(current)) return best;
     return this.#isWorthMoving(now, current, best) ? best : current;
   }
 
   /** No path has an answer. The one on which the peer was last heard is the likeliest. */
-  #guess(now: number, current: Way | undefined, numbered: boolean): Way {
+  #guess(now: number, current: Way | undefined): Way {
     const open = this.#ways.filter(({ path }) => path.hasEndpoint && !(path.standby && this.#awaitsActive()));
-    if (!numbered && current?.judge.dead && now - current.carriedAt <= CARRYING_MS) {
-      // The packets draw all answers of an older peer onto their path, so each path gets them in turn.
-      if (now - this.#turnedAt < TURN_MS) return current;
-      this.#turnedAt = now;
-      return open[(open.indexOf(current) + 1) % open.length] ?? current;
-    }
     const last = least(open, ({ judge }) => now - judge.heardAt);
     const stays =
       current && last && open.includes(current) && current.judge.heardAt >= last.judge.heardAt - 1_000;
@@ -341,15 +314,6 @@ export class Steering {
     this.#movedAt = now;
     this.#better = undefined;
     return true;
-  }
-
-  /** A peer that answers no probes. Its packets may have stopped because the address in use has vanished. */
-  #keepalive(now: number, { path, judge, carriedAt }: Way): Probe[] {
-    const isUnanswered = now - carriedAt <= PERIOD.alone && now - judge.heardAt >= PERIOD.alone;
-    if (now - this.#keepaliveAt < (isUnanswered ? PERIOD.alone : PERIOD.rest)) return [];
-    this.#keepaliveAt = now;
-    const targets: Target[] = isUnanswered ? ['configured', 'current'] : ['current'];
-    return targets.map((target) => ({ path: path.number, size: 0, ticket: 0, target }));
   }
 
   /** The phase of an exit is about to change, in either direction. */
@@ -371,7 +335,7 @@ export class Steering {
       if (way === calls && this.#insists(calls, peer)) return 0;
       if (judge.works && !judge.proven) return PERIOD.beside;
       if (judge.works && calls.judge.works && calls.judge.overdue > 0) return 0;
-      if (!busy || (!peer.numbered && way !== calls && this.#rank !== RANK.none)) return PERIOD.rest;
+      if (!busy) return PERIOD.rest;
       if (this.#ways.length <= 2) return PERIOD.alone;
       return judge.works && carrying(way) ? 0 : PERIOD.beside;
     };
@@ -392,22 +356,18 @@ export class Steering {
       budget: way.saves ? way.budget : undefined,
       waits: path.waits,
       answersOnly: way.answersOnly,
-      numbered: peer.numbered,
     };
   }
 
   #probes(now: number, calls: Way, peer: SteeredPeer, largest: number): Probe[] {
     const probes: Probe[] = [];
-    const recalls = !peer.numbered && !calls.judge.stalled;
     for (const way of [...this.#ways.filter((one) => one !== calls).reverse(), calls]) {
       const { path, judge, prober, budget } = way;
       if (!path.hasEndpoint || (path.number === 0 && this.#rank < RANK.spare)) continue;
-      if (way === calls && recalls && probes.length > 0) prober.greet();
       const { ticket = 0, targets = [] } =
         prober.due(now, path.totals, this.#dutyOf(now, way, calls, peer)) ?? {};
       // A NAT may let a probe in only just after the peer was heard.
-      const isOpen =
-        judge.answers > 0 && (peer.numbered ? now - judge.heardAt <= REST_MS : judge.overdue === 0);
+      const isOpen = judge.answers > 0 && now - judge.heardAt <= REST_MS;
       const begins = isOpen && (!way.saves || budget.spares || path.size.passes === undefined);
       for (const probe of path.size.due(now, path.totals.sized, begins))
         probes.push({ ...probe, path: path.number, target: 'current' });

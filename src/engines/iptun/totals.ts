@@ -96,10 +96,8 @@ export interface PeerTotals {
   readonly refused: number;
   readonly congested: number;
   readonly undelivered: number;
-  /** 1 if the peer's newest datagram says that it opens AEGIS-128L, that it answers probes, and that it repairs loss. */
+  /** 1 if the peer's newest datagram says that it opens AEGIS-128L. */
   readonly opensAegis: number;
-  readonly answersProbes: number;
-  readonly repairs: number;
   readonly paths: readonly PathTotals[];
   /** Datagrams by id of the key. */
   readonly sent: ReadonlyMap<number, number>;

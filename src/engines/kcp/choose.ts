@@ -19,8 +19,6 @@ export interface PathMeasure {
 export interface Evidence {
   readonly path: PathMeasure;
   readonly line: Line;
-  /** The peer's sender follows the model, as agents do from 1.6 on. */
-  readonly modelled: boolean;
   /** The paths that carry KCP now, if there are uplinks. */
   readonly lanes?: number;
   /** Without it, the transports are not compared. */
@@ -51,9 +49,6 @@ type Wish = Pick<Choice, 'transport' | 'reason'> & { readonly atOnce?: boolean }
 /** From this loss on, KCP's parity is worth its CPU time at any rate. Between two bounds of a pair, the last choice stays. */
 export const ENTER_LOSS = 0.02;
 export const LEAVE_LOSS = 0.01;
-/** Beside an older peer, loss calls for KCP only where a lost packet costs such a round trip. */
-export const ENTER_ROUND_TRIP_MS = 20;
-export const LEAVE_ROUND_TRIP_MS = 12;
 /** A path this long is taken for a bottleneck before any transfer has shown it. */
 export const ENTER_LONG_MS = 10;
 export const LEAVE_LONG_MS = 7;
@@ -83,8 +78,8 @@ export const throttleInWords = ({ way, kcpBits, tcpBits }: Throttle): string =>
 export function chooseTransport(seen: Evidence, last: Choice | undefined, now: number): Choice {
   const current = last?.transport ?? 'tcp';
   const memory = remember(seen.line, current, last?.memory ?? {}, now);
-  const usual = seen.modelled ? wishByModel(seen, current, memory) : wishByLoss(seen, current);
-  const wantsKcp = seen.modelled && seen.path.state === 'up' && usual?.transport === 'kcp';
+  const usual = wishByModel(seen, current, memory);
+  const wantsKcp = seen.path.state === 'up' && usual?.transport === 'kcp';
   const comparison = seen.traffic && compare(last?.comparison, seen.line, seen.traffic, wantsKcp, now);
   const decide = (transport: 'tcp' | 'kcp', reason: string): Choice => ({
     transport,
@@ -107,7 +102,7 @@ export function chooseTransport(seen: Evidence, last: Choice | undefined, now: n
   }
   const choice = decide(wish.transport, wish.reason);
   // By the model, TCP is often chosen only for lack of figures, so it does not hold up the first change.
-  return seen.modelled && wish.transport === 'tcp' ? choice : { ...choice, since: choice.since ?? now };
+  return wish.transport === 'tcp' ? choice : { ...choice, since: choice.since ?? now };
 }
 
 function remember(line: Line, current: 'tcp' | 'kcp', before: Memory, now: number): Memory {
@@ -169,15 +164,4 @@ function wishByComparison(usual: Wish, comparison: Comparison, before: Compariso
   if (trial && throttle)
     return { transport: 'kcp', reason: 'testing whether KCP is still slower than TCP', atOnce: true };
   return before && prefersTcp(before) ? { ...usual, atOnce: true } : usual;
-}
-
-/** The KCP sender of an older peer floods a policed line, so only loss is a reason to use it. */
-function wishByLoss(seen: Evidence, current: 'tcp' | 'kcp'): Wish | undefined {
-  const loss = ownLoss(seen);
-  if (loss === undefined) return undefined;
-  const { roundTripMs } = seen.path;
-  const reason = `${percent(loss)} loss, ${roundTripMs.toFixed(0)} ms`;
-  if (loss >= ENTER_LOSS && roundTripMs >= ENTER_ROUND_TRIP_MS) return { transport: 'kcp', reason };
-  if (loss <= LEAVE_LOSS || roundTripMs <= LEAVE_ROUND_TRIP_MS) return { transport: 'tcp', reason };
-  return { transport: current, reason };
 }

@@ -31,6 +31,6 @@ export interface LineDirection {
 export interface Line {
   /** From this host to the peer; absent before the first round trip. TCP links on a path under 2 ms measure nothing. */
   readonly out?: LineDirection;
-  /** From the peer, which reports it once a second while connections move data. A peer before 1.6 reports nothing. */
+  /** From the peer, which reports it once a second while connections move data. */
   readonly in?: LineDirection;
 }

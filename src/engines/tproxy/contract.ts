@@ -61,7 +61,7 @@ export interface TproxyPeer {
   /** `host` and `port` of the peer's carrier listener (TPROXY_PORT). */
   readonly host: string;
   readonly port: number;
-  /** Its API's port, which takes links while `port` cannot be reached. Absent for an older agent. */
+  /** Its API's port, which takes links while `port` cannot be reached. */
   readonly apiPort?: number;
   /** Absent while neither host has uplinks. They replace `host`. */
   readonly paths?: readonly EnginePath[];
@@ -213,20 +213,6 @@ export interface CarrierSession {
   readonly key: Uint8Array;
   /** True when this host initiated the handshake: gives each direction its own key. */
   readonly initiator: boolean;
-  /** The peer's agent has the feature `resumption`. */
-  readonly resumes?: boolean;
-  /** The peer's agent has the feature `chacha`. */
-  readonly chacha?: boolean;
-  /** The peer's agent has the feature `uplinks`, so it tells paths apart. */
-  readonly paths?: boolean;
-  /** The peer's agent has the feature `restingStandbys`. */
-  readonly rests?: boolean;
-  /** The peer's agent has the feature `briefAcks`. */
-  readonly briefAcks?: boolean;
-  /** The peer's agent has the feature `tunneledTcp`. */
-  readonly spills?: boolean;
-  /** The peer's agent has the feature `tunnelLinks`. */
-  readonly tunnelLinks?: boolean;
 }
 
 export interface FlowCounters {

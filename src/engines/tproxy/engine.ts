@@ -133,7 +133,6 @@ export function createTproxyEngine(
     evidence: (peerId) => ({
       path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
       ...jointLine(counters(), peerId),
-      modelled: keys.current(peerId)?.resumes === true,
       traffic: trafficTo(peerId, config.entries, counters()),
     }),
     changed(peerId, choice) {
@@ -158,8 +157,8 @@ export function createTproxyEngine(
   const notices = createServiceNotices(clock, failures.lostDials, (peer, service) =>
     config.exits.some(({ peerId, serviceId }) => peerId === peer && serviceId === service),
   );
-  /** Peers the relay has had a session of; it asks for the first of each. True if the peer resumes flows. */
-  const known = new Map<string, boolean>();
+  /** Peers the relay has had a session of; it asks for the first of each. */
+  const known = new Set<string>();
 
   function command(given: RelayCommand): void {
     if (slot !== undefined) systemCall('relayCommand', relay.relayCommand(slot, given));
@@ -185,23 +184,10 @@ export function createTproxyEngine(
       command({ kind: 'noSession', id: fromHex(sessionId) });
       return;
     }
-    const { peerId, key, initiator, resumes = false, chacha = false, paths = false, rests = false } = session;
+    const { peerId, key, initiator } = session;
     const current = keys.current(peerId)?.sessionId === sessionId;
-    known.set(peerId, resumes);
-    command({
-      kind: 'setSession',
-      id: fromHex(sessionId),
-      key,
-      peerId,
-      initiator,
-      current,
-      resumes,
-      chacha,
-      paths,
-      rests,
-      briefAcks: session.briefAcks === true,
-      spills: session.spills === true,
-    });
+    known.add(peerId);
+    command({ kind: 'setSession', id: fromHex(sessionId), key, peerId, initiator, current });
   }
 
   function handOverCurrent(peerId: string): void {
@@ -385,8 +371,7 @@ export function createTproxyEngine(
     async handOver(graceMs = 0) {
       if (slot !== undefined) relay.relayHoldListeners(slot);
       // New connections are not carried meanwhile, so only flows that cannot be stored are worth a wait.
-      const drains = chosen.resumeTimeout === 0 || [...known.values()].includes(false);
-      const parcel = await end(drains ? graceMs : 0, (ended) => {
+      const parcel = await end(chosen.resumeTimeout === 0 ? graceMs : 0, (ended) => {
         const sealed = relay.relayHandOver(ended);
         drainEvents();
         return sealed;

@@ -21,12 +21,6 @@ interface Commands {
     peerId: string;
     initiator: boolean;
     current: boolean;
-    resumes: boolean;
-    chacha: boolean;
-    paths: boolean;
-    rests: boolean;
-    briefAcks: boolean;
-    spills: boolean;
   };
   noSession: { id: Buffer };
   retire: { id: Buffer; peerId: string; removed: boolean };

@@ -85,7 +85,7 @@ export function statsByPeer(
       reports.some((one) => one.carries && one.phase === 'up' && pathKey(peerId, one.number) === key);
     const bits = (key: string): number =>
       freshBits(relay.lines[key], 'in') + freshBits(relay.lines[key], 'out');
-    // The path that carries most comes first, and never a standby that is only probed. An older entry's links arrive on path 0.
+    // The path that carries most comes first, and never a standby that is only probed. An entry that has not learned of the uplinks uses path 0.
     const ranked = [...new Set([...current, peerId])].sort(
       (a, b) => Number(works(b)) - Number(works(a)) || bits(b) - bits(a),
     );

@@ -6,7 +6,12 @@ import { peerIdOf } from '../../../events/proof/peer-id.ts';
 import { transcriptOf, verifyTranscript } from '../../identity/handshake-keys.ts';
 import type { CloneReport } from '../contract.ts';
 import { HANDSHAKE_PATH, type Hello, parseJson, readAnswer } from '../messages.ts';
-import { CLONE_REPORTED_FOR, HANDSHAKE_TIMEOUT, REQUEST_TIME_WINDOW } from '../parameters.ts';
+import {
+  CLONE_REPORTED_FOR,
+  HANDSHAKE_TIMEOUT,
+  OFFERED_PROTOCOLS,
+  REQUEST_TIME_WINDOW,
+} from '../parameters.ts';
 import type { MachineDeps } from './core.ts';
 import { localParty } from './handshake.ts';
 import { offerKeys } from './key-exchange.ts';
@@ -40,6 +45,7 @@ export function createClones(deps: MachineDeps): Clones {
       aliasKey ??= random.bytes(32);
       const hello: Hello = {
         kind: 'hello',
+        protocols: [...OFFERED_PROTOCOLS],
         ...offerKeys(deps).fields,
         intent: 'join',
         to: identity.peerId,

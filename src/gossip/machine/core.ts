@@ -68,8 +68,6 @@ export interface MachineDeps {
   };
   /** A sighting of this host, or the `dialed_at` of a peer, may have changed. */
   readonly pathsChanged?: () => void;
-  /** Protocol versions spoken; PROTOCOLS, unless a test stands for another release. */
-  readonly protocols?: readonly number[];
   /** Other sessions and sealing than the real ones, in simulations of so many peers that a million key agreements would only heat. */
   readonly security?: {
     readonly sessions: Sessions;
@@ -181,7 +179,7 @@ export interface JoinCommand {
   readonly context: JoinContext;
   /** The secret of an invitation that the agent at `address` issued. */
   readonly invitation?: string | undefined;
-  /** Ends the join before any admission, and takes the other cluster's inventory; undefined from an older agent. */
+  /** Ends the join before any admission, and takes the other cluster's inventory, if it sends one. */
   readonly preview?: (items: readonly InventoryItem[] | undefined) => void;
   /** Digest of the inventory that the operator approved. */
   readonly approved?: string | undefined;

@@ -29,10 +29,10 @@ import {
   readAnswer,
   readCredentials,
 } from '../messages.ts';
-import { PROTOCOLS } from '../parameters.ts';
+import { OFFERED_PROTOCOLS, PROTOCOL } from '../parameters.ts';
 import { open, seal, sealedHeader } from '../seal.ts';
 import type { MachineDeps } from './core.ts';
-import { answerKeys, isHybrid, type KeyOffer, offerKeys } from './key-exchange.ts';
+import { answerKeys, type KeyOffer, offerKeys } from './key-exchange.ts';
 import { isPartner } from './links.ts';
 import { boundsOf, type SkewBounds } from './skew.ts';
 
@@ -43,8 +43,6 @@ const json = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value), 
 /** A handshake that came about: both identities proved, both licenses verified, keys agreed. */
 export interface Agreement {
   readonly keys: PairKeys;
-  /** The keys follow from ML-KEM too. */
-  readonly isHybrid: boolean;
   readonly side: Direction;
   readonly party: HandshakeParty & { readonly peer_id: PeerId };
   readonly credentials: Credentials;
@@ -220,15 +218,14 @@ export function initiate(
     return;
   }
   const offer = offerKeys(deps);
-  const { protocols, ...share } = offer.fields;
   const startedAt = deps.clock.monotonic();
   const time = Math.trunc(deps.clock.now());
   const hello: HandshakeHello = {
-    protocols,
+    protocols: OFFERED_PROTOCOLS,
     intent: options.intent,
     to: options.expected ?? null,
     challenge: base64(deps.random.bytes(32)),
-    ...share,
+    ...offer.fields,
     time,
     from,
   };
@@ -294,7 +291,6 @@ export function initiate(
         ok: true,
         agreement: {
           keys,
-          isHybrid: isHybrid(answer.protocol),
           side: 'initiator',
           party,
           credentials: theirs,
@@ -346,9 +342,9 @@ function checkAnswer(
   answer: Answer,
   offer: KeyOffer,
 ): { readonly failure: HandshakeFailure } | { readonly keys: PairKeys; readonly transcript: Uint8Array } {
-  if (!hello.protocols.includes(answer.protocol)) return { failure: FAILURES.protocol };
   const refusal = refuseParty(deps, answer.from, options.intent === 'join');
   if (refusal !== undefined) return { failure: refusal };
+  if (answer.protocol !== PROTOCOL) return { failure: FAILURES.protocol };
   // Another agent at a member's address: its identity is not the one it should have.
   if (options.expected !== undefined && answer.from.peer_id !== options.expected)
     return { failure: FAILURES.invalidSignature };
@@ -386,7 +382,6 @@ export interface PendingHandshake {
   readonly to: Hello['to'];
   readonly transcript: Uint8Array;
   readonly keys: PairKeys;
-  readonly isHybrid: boolean;
   readonly offset: number;
   readonly remoteAddress: string;
   /** Monotonic ms. */
@@ -403,21 +398,19 @@ export function answerHello(
 ): { readonly failure: HandshakeFailure } | { readonly answer: Answer; readonly pending: PendingHandshake } {
   const from = localParty(deps);
   if (from === undefined) return { failure: FAILURES.remoteNotBootstrapped };
-  const spoken = deps.protocols ?? PROTOCOLS;
-  const protocol = hello.protocols.filter((one) => spoken.includes(one)).sort((a, b) => b - a)[0];
-  if (protocol === undefined) return { failure: FAILURES.protocol };
   // Whoever is looked for does not live here: this agent has another identity.
   if (hello.to !== null && hello.to !== from.peer_id) return { failure: FAILURES.invalidSignature };
   const refusal = refuseParty(deps, hello.from, false);
   if (refusal !== undefined) return { failure: refusal };
+  if (!hello.protocols.includes(PROTOCOL)) return { failure: FAILURES.protocol };
   const peer = hello.from.peer_id as PeerId;
   const membership = deps.views.peers.get(peer)?.membership;
   if (hello.intent === 'member' && membership !== 'member' && membership !== 'set_aside' && !isRecalled)
     return { failure: FAILURES.unknownPeer };
-  const exchange = answerKeys(deps, hello, protocol);
+  const exchange = answerKeys(deps, hello);
   if (exchange === undefined) return { failure: FAILURES.invalidSignature };
   const unsigned: HandshakeAnswer = {
-    protocol,
+    protocol: PROTOCOL,
     nonce: base64(deps.random.bytes(32)),
     ...exchange.fields,
     time: Math.trunc(deps.clock.now()),
@@ -438,7 +431,6 @@ export function answerHello(
       to: hello.to,
       transcript,
       keys: exchange.keys(transcript),
-      isHybrid: isHybrid(protocol),
       offset: hello.time - deps.clock.now(),
       remoteAddress,
       startedAt: deps.clock.monotonic(),
@@ -474,7 +466,6 @@ export function verifyConfirm(
   return {
     agreement: {
       keys,
-      isHybrid: pending.isHybrid,
       side: 'responder',
       party,
       credentials,

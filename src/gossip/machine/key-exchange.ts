@@ -1,11 +1,7 @@
-/**
- * The keys in `hello` and `answer`. Both sides sign the offered protocols and the chosen one, so nobody between them can force the
- * exchange of protocol 1, which is X25519 alone.
- */
+/** The keys in `hello` and `answer`: X25519 combined with ML-KEM-768. */
 import type { HandshakeAnswer, HandshakeHello } from '../../identity/handshake-keys.ts';
 import { answerHybrid, ML_KEM, offerHybrid } from '../../identity/hybrid.ts';
 import { createEphemeral, derivePairKeys, type PairKeys } from '../../identity/key-schedule.ts';
-import { HYBRID_PROTOCOL, PROTOCOLS } from '../parameters.ts';
 import type { Agreement, MachineDeps } from './core.ts';
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
@@ -19,8 +15,6 @@ const readShare = ({ ephemeral, ml_kem }: Share) => ({
   x25519: unbase64(ephemeral),
   mlKem: unbase64(ml_kem),
 });
-
-export const isHybrid = (protocol: number): boolean => protocol >= HYBRID_PROTOCOL;
 
 /** Undefined for a missing or malformed key, and for one of low order, which would make the secret predictable. */
 function unlessMalformed<T>(exchange: () => T): T | undefined {
@@ -38,25 +32,18 @@ function keysOf(crypto: Agreement, secret: Uint8Array, transcript: Uint8Array): 
 }
 
 export interface KeyOffer {
-  readonly fields: Share & { readonly protocols: number[] };
+  readonly fields: Share;
   keys(answer: HandshakeAnswer, transcript: Uint8Array): PairKeys | undefined;
 }
 
-export function offerKeys({ random, security, protocols = PROTOCOLS }: MachineDeps): KeyOffer {
+export function offerKeys({ random, security }: MachineDeps): KeyOffer {
   const crypto = security?.agreement ?? REAL;
   const own = crypto.createEphemeral(random.bytes(32));
-  const hybrid = protocols.some(isHybrid) ? crypto.offerHybrid(own, random.bytes(ML_KEM.keySeed)) : undefined;
+  const hybrid = crypto.offerHybrid(own, random.bytes(ML_KEM.keySeed));
   return {
-    fields: {
-      protocols: [...protocols],
-      ephemeral: base64(own.publicKey),
-      ...(hybrid && { ml_kem: base64(hybrid.mlKem) }),
-    },
+    fields: { ephemeral: base64(own.publicKey), ml_kem: base64(hybrid.mlKem) },
     keys(answer, transcript) {
-      const share = readShare(answer);
-      const secret = unlessMalformed(() =>
-        isHybrid(answer.protocol) ? hybrid?.decapsulate(share) : own.agree(share.x25519),
-      );
+      const secret = unlessMalformed(() => hybrid.decapsulate(readShare(answer)));
       return secret && keysOf(crypto, secret, transcript);
     },
   };
@@ -65,19 +52,15 @@ export function offerKeys({ random, security, protocols = PROTOCOLS }: MachineDe
 export function answerKeys(
   { random, security }: MachineDeps,
   hello: HandshakeHello,
-  protocol: number,
 ): { readonly fields: Share; keys(transcript: Uint8Array): PairKeys } | undefined {
   const crypto = security?.agreement ?? REAL;
   const own = crypto.createEphemeral(random.bytes(32));
-  const share = readShare(hello);
-  const result = unlessMalformed<{ mlKem?: Uint8Array; secret: Uint8Array }>(() =>
-    isHybrid(protocol)
-      ? crypto.answerHybrid(own, random.bytes(ML_KEM.encapsulationSeed), share)
-      : { secret: own.agree(share.x25519) },
+  const result = unlessMalformed(() =>
+    crypto.answerHybrid(own, random.bytes(ML_KEM.encapsulationSeed), readShare(hello)),
   );
   if (result === undefined) return undefined;
   return {
-    fields: { ephemeral: base64(own.publicKey), ...(result.mlKem && { ml_kem: base64(result.mlKem) }) },
+    fields: { ephemeral: base64(own.publicKey), ml_kem: base64(result.mlKem) },
     keys: (transcript) => keysOf(crypto, result.secret, transcript),
   };
 }

@@ -666,7 +666,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         reason,
         reason_code,
         reached_by: ways.reachedBy(link),
-        hybrid: sessions.forSending(peer)?.isHybrid,
+        has_session: sessions.forSending(peer) !== undefined,
         through: link.through,
         unrelated: hearsay.isUnrelated(link),
         proved_at: link.lastEndpoint,

@@ -207,14 +207,13 @@ export function createMembership(
   };
 
   const establish: Membership['establish'] = (agreement) => {
-    const { keys, isHybrid, side, party, credentials, offset, skew, endpoint } = agreement;
+    const { keys, side, party, credentials, offset, skew, endpoint } = agreement;
     const initiator = side === 'initiator';
     const now = clock.monotonic();
     const session = newSession({
       peerId: party.peer_id,
       side,
       keys,
-      isHybrid,
       offset,
       establishedAt: now,
       confirmed: initiator,

@@ -8,7 +8,7 @@ import { type Link, partners } from './links.ts';
 
 export const GIVE_UP = "if they are gone for good, run 'arctic cluster resume'";
 /** Set while a host without `log.restored` catches up. */
-export const REVERTED_KEY = 'gossip.reverted';
+const REVERTED_KEY = 'gossip.reverted';
 
 const PAST: Readonly<Record<string, string>> = {
   'log.restored': 'was restored from a backup',

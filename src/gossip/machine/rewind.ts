@@ -24,7 +24,6 @@ import type { History } from './history.ts';
 import type { Link } from './links.ts';
 import { OPEN_REWINDS_KEY, type OpenRewind, type OpenRewinds } from './open-rewinds.ts';
 import { OTHER_HISTORIES_KEY, type OtherHistories } from './other-histories.ts';
-import { REVERTED_KEY } from './restore.ts';
 import type { Tip } from './tips.ts';
 
 /** Dropped changes that become events: a quarter of a transaction, and a tenth of a limited member's share of the log. */
@@ -82,8 +81,6 @@ export function createRewinds(deps: {
     const meta = {
       [ABANDONED_KEY]: abandoned.textWith({ origin, seq, hash }),
       [evidenceKey(origin)]: '',
-      // An older agent does not know `log.rewound`, and must catch up too.
-      [REVERTED_KEY]: '1',
       ...(origin === self && { [OTHER_HISTORIES_KEY]: '' }),
       ...more,
     };

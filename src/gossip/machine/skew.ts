@@ -21,7 +21,7 @@ export interface Skew {
 /** A request that seems so old is late, or its sender's clock has stepped back. A round trip tells which. */
 const LATE_MS = 2_000;
 /**
- * A peer before 1.6 behind NAT answers no request, so its own requests must prove a slow clock. They do if they are equally late
+ * A peer that this host cannot reach answers no request, so its own requests must prove a slow clock. They do if they are equally late
  * for a minute. The requests that wait out an outage arrive sooner after each other, or with different ages.
  */
 const STEADY = { count: 3, forMs: 60_000, withinMs: 1_000 };

@@ -99,7 +99,7 @@ void Association::NoteArrival(uint64_t counter, size_t length, int64_t now_us) {
   const auto affordable = static_cast<int64_t>(16 * kAckBytes / allowance_.rate);
   const int64_t delay = std::clamp(std::max(allowance_.base_rtt_us / 16, affordable), kAckDelayUs, kMostAckDelayUs);
   // A short message is probably answered soon, and the answer takes the ACK along.
-  const bool is_message = settings_.brief_acks && length > kHeader + kSegmentHeader + kTag && length < kShortDatagram;
+  const bool is_message = length > kHeader + kSegmentHeader + kTag && length < kShortDatagram;
   const int64_t wait = is_message ? kMostAckDelayUs : paused ? 0 : delay;
   ack_at_ = std::min(ack_at_, unacknowledged_ >= kAckEvery ? now_us : now_us + wait);
 }

@@ -28,8 +28,6 @@ struct Settings {
   size_t most_streams = 8192;
   // What this association's datagrams are sealed with.
   Suite suite = Suite::kAes256Gcm;
-  // The peer knows brief ACKs.
-  bool brief_acks = true;
   // Shared with the other bundles of the peer; null for one alone.
   std::shared_ptr<Holdings> holdings;
   // Shared with all senders on the path; null for one alone.

@@ -62,7 +62,7 @@ enum class Command : uint8_t {
   kKill = 86,
   // The association ends.
   kClose = 87,
-  // An ACK that fits into the segment's header. Only a peer of 1.9 or later knows it.
+  // An ACK that fits into the segment's header.
   kBriefAck = 88,
 };
 

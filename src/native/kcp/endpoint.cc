@@ -101,7 +101,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   }
   if (waiting >= kMostPendingOfOne || pending_ >= most_handshakes_) return;
   Welcome welcome;
-  welcome.suite = session->Choose(settings_.suite, ReadOffer(hello, session->key, initiator));
+  welcome.suite = ChooseSuite(settings_.suite, ReadOffer(hello, session->key, initiator));
   welcome.dialer = hello.association;
   welcome.acceptor = FreshName();
   RAND_bytes(welcome.nonce.data(), static_cast<int>(welcome.nonce.size()));
@@ -120,7 +120,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   // Its first real round trip tells better; a long guess only means patience.
   Line* line = Add(session, path, from, socket, welcome.acceptor,
                    std::make_unique<Association>(false, secrets.to_dialer, secrets.to_acceptor, hello.association, *now_us_, 200'000,
-                                                 SettingsFor(*session, welcome.suite, path, bundle)));
+                                                 SettingsFor(welcome.suite, path, bundle)));
   line->dialer_nonce = hello.nonce;
   EncodeWelcome(welcome, bytes, secrets, line->welcome);
   pending_ += 1;
@@ -172,7 +172,7 @@ void Endpoint::OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int 
   dial->timer.Cancel();
   Line* line = Add(dial->session, dial->path, from, socket, dial->name,
                    std::make_unique<Association>(true, secrets.to_acceptor, secrets.to_dialer, welcome.acceptor, *now_us_,
-                                                 *now_us_ - dial->sent_at, SettingsFor(*dial->session, welcome.suite, dial->path, dial->bundle)));
+                                                 *now_us_ - dial->sent_at, SettingsFor(welcome.suite, dial->path, dial->bundle)));
   line->confirmed = true;
   Line* before = std::exchange(dial->up, line);
   // The first datagram under the keys proves this side to the other.
@@ -201,9 +201,9 @@ std::shared_ptr<Bundle> Endpoint::MakeBundle(bool dialer, const Id& path) {
   return bundle;
 }
 
-// All dials to a peer that tells paths apart share one.
+// All dials on a peer's numbered paths share one.
 std::shared_ptr<Bundle> Endpoint::BundleFor(const Dial& dial) {
-  if (dial.path.number == 0 || !dial.session->paths) return nullptr;
+  if (dial.path.number == 0) return nullptr;
   for (const auto& [id, other] : dials_) {
     if (id.peer == dial.path.peer && other->bundle != nullptr) return other->bundle;
   }
@@ -229,10 +229,9 @@ void Endpoint::Abandon(const Bundle* bundle) {
   }
 }
 
-Settings Endpoint::SettingsFor(const Session& session, Suite suite, const Id& path, std::shared_ptr<Bundle> bundle) {
+Settings Endpoint::SettingsFor(Suite suite, const Id& path, std::shared_ptr<Bundle> bundle) {
   Settings settings = settings_;
   settings.suite = suite;
-  settings.brief_acks = session.brief_acks;
   settings.ledger = owner_->RouteOf(path).ledger;
   settings.holdings = HoldingsOf(path.peer);
   settings.bundle = std::move(bundle);
@@ -381,7 +380,7 @@ void Endpoint::Begin(Dial* dial) {
     hello.path = dial->path.number;
     Store64(hello.nonce.data(), dial->bundle->name);
   }
-  WriteOffer(dial->session->Offer(settings_.suite), dial->session->key, dial->session->initiator, &hello);
+  WriteOffer(settings_.suite, dial->session->key, dial->session->initiator, &hello);
   dial->nonce = hello.nonce;
   EncodeHello(hello, dial->session->key, dial->session->initiator, dial->hello);
   dial->asking = true;

@@ -175,7 +175,7 @@ class Endpoint {
   std::shared_ptr<Bundle> MakeBundle(bool dialer, const Id& path);
   std::shared_ptr<Bundle> BundleFor(const Dial& dial);
   void Abandon(const Bundle* bundle);
-  Settings SettingsFor(const Session& session, Suite suite, const Id& path, std::shared_ptr<Bundle> bundle);
+  Settings SettingsFor(Suite suite, const Id& path, std::shared_ptr<Bundle> bundle);
   Line* Add(std::shared_ptr<Session> session, const Id& path, const UdpPath& from, int socket, uint32_t name,
             std::unique_ptr<Association> association);
   void Confirm(Line* line);

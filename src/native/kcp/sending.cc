@@ -161,7 +161,7 @@ size_t Association::WriteAck(int64_t now_us, uint8_t* to, size_t room) {
   const int64_t delay = std::max<int64_t>(now_us - largest_at_, 0);
   const auto clock = static_cast<uint32_t>(largest_at_);
   SegmentHeader segment;
-  if (!settings_.brief_acks || ack.largest - floor > kBriefBits || !EncodeBriefAck(ack, delay, clock, &segment)) {
+  if (ack.largest - floor > kBriefBits || !EncodeBriefAck(ack, delay, clock, &segment)) {
     const auto length = static_cast<uint32_t>(Ack::kFixed + 8 * ack.words);
     segment = {0, Command::kAck, kHasClock, static_cast<uint32_t>(delay), static_cast<uint32_t>(ack.largest), clock, length};
   }
@@ -194,7 +194,7 @@ void Association::SendData(int64_t now_us, Batch* out) {
   totals_.repeated += repeated;
   totals_.repeated_bytes += repeated_bytes;
   const bool is_short = kHeader + used + kTag < kShortDatagram;
-  if (is_short && settings_.brief_acks && ack_at_ != kNever) used += WriteAck(now_us, text + used, MostText() - used);
+  if (is_short && ack_at_ != kNever) used += WriteAck(now_us, text + used, MostText() - used);
   group_chats_ = !group_open_ && is_short && !opens && repeated == 0;
   moved_at_ = now_us;
   // Data measures the loss as well as a probe does.

@@ -204,8 +204,6 @@ inline void Read(Fields& in, SetAccess& to) {
 
 inline void Read(Fields& in, SetSession& to) {
   in("id", to.id)("key", to.key)("peerId", to.peer)("initiator", to.initiator)("current", to.current);
-  in("resumes", to.resumes)("chacha", to.chacha)("paths", to.paths)("rests", to.rests)("briefAcks", to.brief_acks)("spills",
-                                                                                                                   to.spills);
 }
 
 inline void Read(Fields& in, SetPath& to) {

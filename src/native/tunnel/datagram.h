@@ -7,25 +7,25 @@
 //    record: | length u16 LE | flags u8 | zero u8 | IP packet (length bytes) |
 //
 // The type names the AEAD. Flags: bit 0, the sender opens AEGIS-128L beside the two that everyone does; bit 1, the packets are of
-// flows that send little and may be delivered before what came earlier; bit 2, the sender answers probes; bit 3, this is a probe;
-// bit 4, this is the answer to one; bit 5, the sender gives receipts; bit 6, this probe asks for a receipt, or this answer is one;
-// bit 7, the sender repairs loss. A receiver ignores flags that it does not know. All is authenticated, so nobody on the way can
+// flows that send little and may be delivered before what came earlier; bit 3, this is a probe; bit 4, this is the answer to
+// one; bit 6, this probe asks for a receipt, or this answer is one. Bits 2, 5 and 7 are always set: without them, 1.11 sends no
+// probes, asks for no receipts and repairs no loss. All is authenticated, so nobody on the way can
 // take a better choice away. A datagram without records keeps an endpoint alive.
 //
 // The path is the sender's number of it (path/number.h). Each path has its own counter and replay window, so a fast path cannot
-// outrun a slow one. The nonce is the counter with the path in its highest byte. A receiver before 1.7 drops every path but 0, so
-// it gets all datagrams with that number. A path that the receiver does not list counts for its path 0 (strays.h).
+// outrun a slow one. The nonce is the counter with the path in its highest byte.
+// A path that the receiver does not list counts for its path 0 (strays.h).
 //
 // A probe and its answer have no records. Their text is empty, or a ticket (u64 BE) that the answer repeats; zeros pad a probe to the
-// size that it tests. Only a peer that has set bit 2 gets a probe with text. A ticket's highest byte is the prober's number of the
+// size that it tests. A ticket's highest byte is the prober's number of the
 // path, because the answer may return on another one.
 //
-// Only a peer that has set bit 5 is asked for a receipt. Its integers are big-endian:
+// A receipt's integers are big-endian:
 //    | ticket u64 | datagrams received u64 | their bytes u64 | clock at the probe's arrival u32 | time since then u32 |
-// The counts are the path's totals under all keys, and the times are microseconds. From 1.7, the plain answer to a ticket
+// The counts are the path's totals under all keys, and the times are microseconds. The plain answer to a ticket
 // with bit 49 has this text too, so that a train of probes shows the line's rate in one direction.
 //
-// Only a peer that has set bit 7 gets the rest. A load is a datagram with records.
+// The rest serves the repair of loss. A load is a datagram with records.
 // - A probe that asks for a receipt has the path's count of sent loads (u32) behind its ticket. The receipt then ends with
 //      | loads arrived u32 | loads repaired u32 | datagrams u32 | runs of missing ones u32 | missing u32 |
 // - A record with bit 1 in its flags is filler for a line test, and is dropped.
@@ -62,12 +62,10 @@ constexpr size_t kMaxDatagram = 65507;
 
 constexpr uint8_t kCanAegis = 1;
 constexpr uint8_t kOvertakes = 2;
-constexpr uint8_t kCanAnswer = 4;
 constexpr uint8_t kProbe = 8;
 constexpr uint8_t kAnswer = 16;
-constexpr uint8_t kGivesReceipts = 32;
 constexpr uint8_t kReceipt = 64;
-constexpr uint8_t kRepairs = 128;
+constexpr uint8_t kAlwaysSet = 4 | 32 | 128;
 constexpr size_t kTicketLength = 8;
 constexpr uint64_t kTrain = uint64_t{1} << 49;
 // The engine asks for a datagram of filler as for a probe with this ticket.

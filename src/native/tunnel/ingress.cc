@@ -187,11 +187,7 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
     // The peer is where its newest datagram of the path came from, and can what that says.
     if (newest) {
       entry.peer->opens_aegis.store((header.flags & kCanAegis) != 0, std::memory_order_relaxed);
-      entry.peer->answers_probes.store((header.flags & kCanAnswer) != 0, std::memory_order_relaxed);
-      entry.peer->gives_receipts.store((header.flags & kGivesReceipts) != 0, std::memory_order_relaxed);
-      entry.peer->repairs.store((header.flags & kRepairs) != 0, std::memory_order_relaxed);
-      // Version 1.4 answers no probe, but its next datagram comes to the port that has reached it.
-      if (follows) path.Follow(arrival.path, arrival.fresh, (header.flags & (kAnswer | kCanAnswer)) != kCanAnswer);
+      if (follows) path.Follow(arrival.path, arrival.fresh, (header.flags & kAnswer) != 0);
     }
     // The decoder must see every load of a group, or it would restore the others wrongly. A load outside the groups must not
     // overtake those that wait.
@@ -222,8 +218,6 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
   const Path* listed = header.path == 0 ? nullptr : entry.Find(path::Turned(header.path));
   if (listed != nullptr) answer.path = listed->number;
   else if (header.path != 0) answer.to = Ends{arrival.path, arrival.fresh};
-  // A peer that cannot tell paths apart follows every datagram, so its answer takes the path in use.
-  else if (!entry.numbered) answer.path = entry.paths[entry.calls].path->number;
   // The path has just followed the probe. The peer's next datagram may come from another port, at which it hears nothing.
   if (!answer.to) answer.to = entry.Find(answer.path)->EndsToAnswer(arrival.path);
   answer.flag |= header.flags & kReceipt;

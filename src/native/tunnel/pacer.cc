@@ -37,8 +37,7 @@ void Pacer::EndBatch(const PeerEntry& entry) {
   sender_.Flush();
   for (size_t at = 0; at < entry.paths.size(); ++at) {
     Path& path = *entry.paths[at].path;
-    auto [traffic, held] = std::exchange(batch_[at], {});
-    if (!entry.peer->gives_receipts.load(std::memory_order_relaxed)) traffic = Traffic::kNone;
+    const auto [traffic, held] = std::exchange(batch_[at], {});
     const auto& heeds_at = traffic == Traffic::kBulk ? path.line.heeds_bulk_at : path.line.heeds_sparse_at;
     const bool repairs = path.repair.is_on.load(std::memory_order_relaxed) ||
                          path.sent_loads.load(std::memory_order_relaxed) > path.line.heeds_loads.load(std::memory_order_relaxed);
@@ -79,7 +78,6 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
   const Ends ends = path.ends();
   // Bytes of IP and UDP in front of a datagram.
   const size_t headers = ends.ipv4() ? 28 : 48;
-  const bool may_repair = entry.peer->repairs.load(std::memory_order_relaxed);
   std::lock_guard<std::mutex> guard(line.mutex);
   const uint64_t now_ns = MonotonicNanoseconds();
   const int64_t now = Microseconds(now_ns);
@@ -98,14 +96,13 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
     Add(entry.peer->totals.dropped_line, shaper.TakeDropped());
     if (!pace && shaper.empty()) line.held_until.store(now + kInOrderUs, std::memory_order_release);
   }
-  const int64_t parity_at = sender_.TendRepair(entry, path, may_repair && !ends.over_link() ? gauge.Protect(now) : std::nullopt);
-  const uint64_t heeds_loads = may_repair ? gauge.NoticeLoads(now, path.sent().loads) : UINT64_MAX;
-  line.heeds_loads.store(heeds_loads, std::memory_order_relaxed);
+  const int64_t parity_at = sender_.TendRepair(entry, path, ends.over_link() ? std::nullopt : gauge.Protect(now));
+  line.heeds_loads.store(gauge.NoticeLoads(now, path.sent().loads), std::memory_order_relaxed);
   if (gauge.ProbeIsDue(now)) {
     const std::optional<bool> slack = pace ? std::optional(shaper.TakeSlack()) : std::nullopt;
     const Count sent = path.sent();
     const uint64_t ticket = gauge.Probe(Microseconds(MonotonicNanoseconds()), sent, headers, slack);
-    const auto size = static_cast<uint16_t>(kOverhead + kTicketLength + (may_repair ? kLoadsLength : 0));
+    constexpr uint16_t size = kOverhead + kTicketLength + kLoadsLength;
     sender_.Send(entry, path, {path.number, kProbe | kReceipt, size, ticket, std::nullopt, sent});
   }
   int64_t due_at = std::min(gauge.DueAt(now), parity_at);

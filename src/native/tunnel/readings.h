@@ -61,8 +61,6 @@ class Readings {
     Counter("congested", t.congested);
     Counter("undelivered", t.undelivered);
     Counter("opensAegis", peer.opens_aegis);
-    Counter("answersProbes", peer.answers_probes);
-    Counter("repairs", peer.repairs);
     Keys("sent", known.sending, [](const SendKey& key) { return key.sent(); });
     Keys("received", known.receiving, [](const ReceiveKey& key) { return key.received.load(); });
     const size_t counted = text_.size();

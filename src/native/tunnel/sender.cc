@@ -80,11 +80,8 @@ void Sender::NoteUsage(Use use, const uint8_t* packet, size_t length) {
 void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
   const bool is_receipt = signal.flag == (kAnswer | kReceipt), is_probe = (signal.flag & kProbe) != 0;
   const bool is_echo = is_probe && (signal.ticket & Answers::kEcho) != 0;
-  const auto& says = (signal.flag & kReceipt) != 0 ? entry.peer->gives_receipts : entry.peer->answers_probes;
-  const bool understands = entry.numbered || says.load(std::memory_order_relaxed);
-  // An echo also greets a peer that has not been heard yet.
-  const bool ticketed = signal.size >= kOverhead + kTicketLength && (understands || !is_echo);
-  if (!entry.send || (ticketed && !understands)) return;
+  const bool ticketed = signal.size >= kOverhead + kTicketLength;
+  if (!entry.send) return;
   // The peer's backlog of our packets is no part of a receipt's round trip.
   Aim(entry, path, is_receipt ? signal.flag | kOvertakes : signal.flag);
   uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);
@@ -119,7 +116,7 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
   const auto& datagrams = packer_.datagrams();
   const PeerEntry& entry = *entry_;
   Totals& totals = entry.peer->totals;
-  const PathNumber number = entry.numbered ? path_->number : 0;
+  const PathNumber number = path_->number;
   SendKey* key = entry.send.get();
   SendCounter* counter = key == nullptr || ends.remote.sin6_port == 0 ? nullptr : key->counters[IndexOf(number)].get();
   const uint64_t first = counter == nullptr ? 0 : counter->Reserve(datagrams.size());
@@ -132,8 +129,7 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
   size_t bytes = 0;
   const bool aegis = aegis_ && key->aegis[thread_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
   Cipher& cipher = aegis ? key->aegis[thread_] : key->ciphers[thread_];
-  const auto flags =
-      static_cast<uint8_t>((placer ? 0 : flags_) | kCanAnswer | kGivesReceipts | kRepairs | (aegis_ ? kCanAegis : 0));
+  const auto flags = static_cast<uint8_t>((placer ? 0 : flags_) | kAlwaysSet | (aegis_ ? kCanAegis : 0));
   DatagramHeader header{aegis ? Aead::kAegis128L : key->aead, flags, key->index, first, number};
   bool sealed = true;
   for (const Packer::Datagram& datagram : datagrams) {

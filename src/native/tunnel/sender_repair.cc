@@ -9,7 +9,7 @@ namespace {
 
 // Names the sequence of a path's counters.
 uint64_t StreamOf(const PeerEntry& entry, const Path& path) {
-  return uint64_t{entry.send ? entry.send->index : 0} << 8 | (entry.numbered ? path.number : 0);
+  return uint64_t{entry.send ? entry.send->index : 0} << 8 | path.number;
 }
 
 }  // namespace
@@ -72,7 +72,7 @@ void Sender::SendParity(const Ends& ends) {
 }
 
 void Sender::SendFiller(const PeerEntry& entry, Path& path, size_t length) {
-  if (!entry.send || !entry.peer->repairs.load(std::memory_order_relaxed)) return;
+  if (!entry.send) return;
   Aim(entry, path, 0);
   uint8_t* to = Room(length, kRecordFiller, 0, {});
   if (to != nullptr) memset(to, 0, length);

@@ -91,7 +91,6 @@ bool TableBuilder::ReadPaths(Reader& in, Known* known, PeerEntry* entry, std::ve
   read_endpoint(List(0, known), has_endpoint, 0);
   PathNumber calls = 0;
   if (further > 0) {
-    entry->numbered = in.Flag();
     calls = in.U8();
     if (!known->spread) known->spread = std::make_shared<SharedSpread>();
     entry->spread = known->spread;

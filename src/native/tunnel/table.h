@@ -148,7 +148,7 @@ class Peer {
   Swarms swarms;
   Strays strays;
   // As its newest datagram says.
-  std::atomic<bool> opens_aegis{false}, answers_probes{false}, gives_receipts{false}, repairs{false};
+  std::atomic<bool> opens_aegis{false};
   // The loads of each of its paths, by IndexOf. Only the ingress thread uses them.
   struct Arrivals {
     LossReport report;
@@ -220,8 +220,6 @@ struct PeerEntry {
   std::vector<PathEntry> paths;
   // The index of the path for all flows that are not bulk.
   uint8_t calls = 0;
-  // The peer tells paths apart.
-  bool numbered = false;
   // Null while the peer has only path 0.
   std::shared_ptr<SharedSpread> spread;
 

@@ -225,7 +225,7 @@ int main(int count, char** arguments) {
     session.id = kSession;
     session.key = kSessionKey;
     session.peer = "peer";
-    session.resumes = session.current = true;
+    session.current = true;
     relay.Post(session);
     Listen listen;
     listen.fd = ListenOn(&carriers);

@@ -48,7 +48,7 @@ struct World {
     session.key = kSessionKey;
     session.peer = "peer";
     session.initiator = false;
-    session.current = session.resumes = true;
+    session.current = true;
     relay.Post(session);
     Configure config;
     Service exit;

@@ -35,7 +35,7 @@ struct RepairEnd {
 
 inline std::vector<uint8_t> DatagramOf(uint64_t counter, GroupPlace place, const uint8_t* text, size_t length) {
   std::vector<uint8_t> datagram(length + kOverhead);
-  WriteHeader({Aead::kAegis128L, kRepairs, 1, counter, 0, place}, datagram.data());
+  WriteHeader({Aead::kAegis128L, kAlwaysSet, 1, counter, 0, place}, datagram.data());
   std::copy(text, text + length, datagram.begin() + kHeaderLength);
   return datagram;
 }

@@ -59,10 +59,7 @@ std::vector<uint8_t> Snapshot(const std::vector<int>& tun, uint16_t port, uint32
   Put(&b, 1, 1);
   Put(&b, further, 1);
   endpoint();
-  if (further > 0) {
-    Put(&b, epoch % 13 != 0, 1);
-    Put(&b, 0x11 * (1 + epoch / 4 % further), 1);
-  }
+  if (further > 0) Put(&b, 0x11 * (1 + epoch / 4 % further), 1);
   for (uint32_t i = 1; i <= further; ++i) {
     Put(&b, 0x11 * i, 1);
     Put(&b, epoch % 9 != 0, 1);

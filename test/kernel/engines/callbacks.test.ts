@@ -41,7 +41,7 @@ for (const [transport, threads] of [
 ] as const)
   await t.test(`over ${transport}, with ${threads} threads`, { timeout: 200_000 }, async (t) => {
     process.env['RELAY_THREADS'] = threads;
-    const lab = await startLab(transport, true, true);
+    const lab = await startLab(transport, true);
     t.teardown(() => lab.stop());
     for (const port of [5_000, 8_000]) await lab.serve(4, port, (socket) => socket.pipe(socket));
     await whenWarm(lab);
@@ -89,7 +89,7 @@ for (const [transport, threads] of [
     { timeout: 200_000 },
     async (t) => {
       process.env['RELAY_THREADS'] = threads;
-      const lab = await startLab(transport, true, true, true);
+      const lab = await startLab(transport, true, true);
       t.teardown(() => lab.stop());
       await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
       const isUp = async () => (await lab.entry.stats()).carriers['exit']?.phase === 'up';
@@ -116,25 +116,10 @@ for (const [transport, threads] of [
     },
   );
 
-await t.test(
-  'an exit dials no entry whose links arrive, and no older one',
-  { timeout: 60_000 },
-  async (t) => {
-    for (const [resumes, dialsOut] of [
-      [true, false],
-      [false, true],
-    ] as const) {
-      const lab = await startLab('tcp', resumes, dialsOut);
-      t.teardown(() => lab.stop());
-      if (resumes) await whenWarm(lab);
-      else
-        await until(
-          async () => ((await lab.entry.stats()).carriers['exit']?.failed ?? 0) > 0,
-          'dials fail',
-          30,
-        );
-      await until(async () => (await links(lab, 'exit')) === 0, 'the entry has accepted nothing');
-      t.notOk(await isCalledBack(lab));
-    }
-  },
-);
+await t.test('an exit dials no entry whose links arrive', { timeout: 60_000 }, async (t) => {
+  const lab = await startLab();
+  t.teardown(() => lab.stop());
+  await whenWarm(lab);
+  await until(async () => (await links(lab, 'exit')) === 0, 'the entry has accepted nothing');
+  t.notOk(await isCalledBack(lab));
+});

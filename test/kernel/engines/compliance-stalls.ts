@@ -149,7 +149,7 @@ export async function runStallCompliance(t: Test, lab: Lab, transport: Transport
         return String(await readAll(client));
       });
       t.same(await Promise.all(later), Array(6).fill('later'));
-      t.equal(await answer, lab.resumes ? 'x' : 'reset', 'a flow that has sent data');
+      t.equal(await answer, 'x', 'a flow that has sent data');
       t.equal(String(await greeting), 'hello', 'a flow that has sent nothing moves to another link');
       silent.end();
       greeter.close();

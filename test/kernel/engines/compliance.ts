@@ -23,8 +23,8 @@ export function createRandom(seed: number): (below: number) => number {
   };
 }
 
-export async function runCompliance(t: Test, transport: Transport = 'tcp', resumes = true): Promise<void> {
-  const lab = await startLab(transport, resumes);
+export async function runCompliance(t: Test, transport: Transport = 'tcp'): Promise<void> {
+  const lab = await startLab(transport);
   t.teardown(() => lab.stop());
   await whenWarm(lab);
   if (transport === 'kcp') {

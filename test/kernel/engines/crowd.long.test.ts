@@ -101,7 +101,7 @@ scene('a reader that pauses pulls only a few megabytes', async (t) => {
 });
 
 scene('the entry sees that an exit that calls back has ended, although a CALL was unread', async (t) => {
-  const lab = await labOf(t, 'tcp', true, true);
+  const lab = await labOf(t, 'tcp', true);
   const { clients } = await connect(lab, 1);
   const ends = clients.map(failure);
   process.kill(lab.exit.pid, 'SIGSTOP');

@@ -25,10 +25,6 @@ export type HostCall =
       readonly key: string;
       readonly peerId: string;
       readonly initiator: boolean;
-      readonly resumes?: boolean;
-      readonly paths?: boolean;
-      readonly rests?: boolean;
-      readonly briefAcks?: boolean;
     }
   | { readonly verb: 'retire'; readonly sessionId: string; readonly reason: 'renewed' | 'removed' }
   | { readonly verb: 'stats' }

@@ -63,7 +63,6 @@ export interface Lab {
     readonly server: Netns;
   };
   /** Whether the engines take each other for agents that resume flows. */
-  readonly resumes: boolean;
   readonly entry: EngineHost;
   readonly exit: EngineHost;
   /** A connecting socket of the client, half-open allowed. */
@@ -241,7 +240,6 @@ export const ONLY_OUT = `table inet only_out {
 /** Builds the namespaces, starts both engines and waits until links are warm. */
 export async function startLab(
   transport: Transport = 'tcp',
-  resumes = true,
   dialsOut = false,
   twoLines = false,
 ): Promise<Lab> {
@@ -277,28 +275,8 @@ export async function startLab(
     sessionId = randomBytes(16).toString('hex');
     sessionIds.push(sessionId);
     const [left, right] = hosts;
-    await left?.call({
-      verb: 'session',
-      sessionId,
-      key,
-      peerId: 'exit',
-      initiator: true,
-      resumes,
-      paths: twoLines,
-      rests: twoLines,
-      briefAcks: resumes,
-    });
-    await right?.call({
-      verb: 'session',
-      sessionId,
-      key,
-      peerId: 'entry',
-      initiator: false,
-      resumes,
-      paths: twoLines,
-      rests: twoLines,
-      briefAcks: resumes,
-    });
+    await left?.call({ verb: 'session', sessionId, key, peerId: 'exit', initiator: true });
+    await right?.call({ verb: 'session', sessionId, key, peerId: 'entry', initiator: false });
     return sessionId;
   }
 
@@ -351,7 +329,6 @@ export async function startLab(
     await start(left);
     return {
       spaces: { client, entry, exit, server },
-      resumes,
       entry: left,
       exit: right,
       dial(address, port, sourcePort) {

@@ -48,7 +48,7 @@ for (const [at, bytes, dialsOut] of [
   ['entry', 1_420, true],
 ] as const)
   scene(`${bytes} bytes reach the ${at}${dialsOut ? ', and the exit calls back' : ''}`, async (t) => {
-    const lab = await echoLab(t, 'tcp', true, dialsOut);
+    const lab = await echoLab(t, 'tcp', dialsOut);
     const socket = await connected(lab);
     await narrow(lab, at, bytes);
     t.ok(await echo(socket, 300_000), 'an open connection continues');
@@ -91,7 +91,7 @@ scene('a long path is measured before its first transfer, and the size rises aga
 });
 
 scene('the report names the size, and a path that passes only handshakes is down', async (t) => {
-  const lab = await echoLab(t, 'tcp', true, false, true);
+  const lab = await echoLab(t, 'tcp', false, true);
   const mend = await lineOf(lab).kill(1);
   await lab.restart('entry', {});
   await whenWarm(lab);

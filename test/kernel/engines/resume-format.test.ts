@@ -23,13 +23,13 @@ const lab = await startLab();
 t.teardown(() => lab.stop());
 await lab.entry.call({ verb: 'stop', graceMs: 0 });
 
-async function agree(resumes: boolean) {
+async function agree() {
   const session = { sessionId: randomBytes(16).toString('hex'), key: randomBytes(32) };
   const key = session.key.toString('hex');
-  await lab.exit.call({ verb: 'session', ...session, key, peerId: 'entry', initiator: false, resumes });
+  await lab.exit.call({ verb: 'session', ...session, key, peerId: 'entry', initiator: false });
   return session;
 }
-const session = await agree(true);
+const session = await agree();
 const servers: Socket[] = [];
 await lab.serve(4, 5_000, (socket) => servers.push(socket));
 
@@ -171,19 +171,7 @@ await t.test('a FIN after BYE ends a link, and a bare FIN ends the waiting flows
 await t.test('the parcel keeps that promise over a restart', async (t) => {
   await begin(9);
   await lab.handOver('exit');
-  const link = await dial(await agree(true));
+  const link = await dial(await agree());
   link.resume(10, 1, 0);
   t.equal(await link.refusal(), ENOENT);
-});
-
-await t.test('a peer of 1.5 gets no new frame, and may send none', async (t) => {
-  const old = await agree(false);
-  const [flagged, resuming] = [await dial(old), await dial(old)];
-  flagged.open(11);
-  resuming.resume(9, 1, 0);
-  await until(() => flagged.socket.readableEnded && resuming.socket.readableEnded, 'both links are closed');
-  t.strictSame(
-    [flagged, resuming].flatMap(({ all }) => [...all(FRAME.missing), ...all(FRAME.reset)]),
-    [],
-  );
 });

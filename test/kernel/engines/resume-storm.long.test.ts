@@ -1,4 +1,4 @@
-/** More seeds of the storm under AddressSanitizer and UBSan, a peer that resumes nothing, and a hopeless path. */
+/** More seeds of the storm under AddressSanitizer and UBSan, and a hopeless path. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -7,7 +7,6 @@ import t from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
 import { firstSeed } from '../../seeds.ts';
 import { failure } from '../../unit/engines/tproxy/stream-ends.ts';
-import { runCompliance } from './compliance.ts';
 import { SERVER, startLab } from './lab.ts';
 import { lineOf } from './line.ts';
 import { whenWarm } from './quiet.ts';
@@ -15,11 +14,6 @@ import { runStorm } from './resume-storm.ts';
 
 t.setTimeout(3_600_000);
 const TRANSPORTS = ['tcp', 'kcp'] as const;
-for (const transport of TRANSPORTS) {
-  await t.test(`${transport} beside an older peer`, { timeout: 300_000 }, (t) =>
-    runCompliance(t, transport, false),
-  );
-}
 
 await t.test('a flow that moves on no link is reset at last', { timeout: 300_000 }, async (t) => {
   const lab = await startLab();

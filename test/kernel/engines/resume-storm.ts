@@ -95,7 +95,7 @@ export async function runStorm(
   dialsOut = false,
   twoLines = false,
 ): Promise<void> {
-  const lab = await startLab(transport, true, dialsOut, twoLines);
+  const lab = await startLab(transport, dialsOut, twoLines);
   t.teardown(() => lab.stop());
   await whenWarm(lab);
   if (transport === 'kcp')

@@ -26,7 +26,7 @@ type Paths = NonNullable<TproxyConfig['peers'][number]['paths']>;
 
 /** The second line is a standby that two more paths share. */
 async function resting(t: Test, transport: 'tcp' | 'kcp', dialsOut: boolean): Promise<Lab> {
-  const lab = await echoLab(t, transport, true, dialsOut, true);
+  const lab = await echoLab(t, transport, dialsOut, true);
   for (const side of ['exit', 'entry'] as const) {
     await lab.spaces[side].exec(
       'sysctl',
@@ -111,7 +111,7 @@ for (const dialsOut of [false, true])
   scene(
     `${dialsOut ? 'a calling' : 'an'} exit that moves to a path with old failures is not down at once`,
     async (t) => {
-      const lab = await echoLab(t, 'tcp', true, dialsOut, true);
+      const lab = await echoLab(t, 'tcp', dialsOut, true);
       const isDown = async () => Object.values((await lab.entry.stats()).carriers)[0]?.phase === 'down';
       const socket = await connected(lab);
       await lineOf(lab).kill(1);

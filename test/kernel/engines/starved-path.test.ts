@@ -20,7 +20,7 @@ for (const [how, dialsOut, threads] of [
 ] as const)
   await t.test(`links are ${how}, with ${threads} threads`, { timeout: 100_000 }, async (t) => {
     process.env['RELAY_THREADS'] = threads;
-    const lab = await startLab('tcp', true, dialsOut, true);
+    const lab = await startLab('tcp', dialsOut, true);
     t.teardown(() => lab.stop());
     await lab.serve(4, 5_000, (socket) => socket.pipe(socket));
     const isWarm = async () => ((await lab.entry.stats()).carriers['exit']?.idle ?? 0) >= WARM_LINKS;

@@ -41,7 +41,7 @@ async function connect(lab: Lab): Promise<readonly [Socket, Socket]> {
 
 async function run(t: Test, scene: ReturnType<typeof sceneOf>): Promise<void> {
   const { side, transport, layout } = scene;
-  const lab = await startLab(transport, true, layout === 'the exit calls back', layout === 'two lines');
+  const lab = await startLab(transport, layout === 'the exit calls back', layout === 'two lines');
   t.teardown(() => lab.stop());
   await whenWarm(lab);
   if (transport === 'kcp')

@@ -56,7 +56,7 @@ const PORTALS: Record<string, (socket: Socket) => void> = {
 
 for (const [name, handle] of Object.entries(PORTALS))
   scene(`a portal that ${name} fails only its own path`, async (t) => {
-    const lab = await echoLab(t, 'tcp', true, false, true);
+    const lab = await echoLab(t, 'tcp', false, true);
     await intercept(t, lab, handle);
     for (let count = 0; count < 4; count += 1) t.ok(await echo(await connected(lab), 100_000));
     const failed = await reportOn(lab.entry, 0, 'tcp', ({ phase }) => phase === 'down');
@@ -66,7 +66,7 @@ for (const [name, handle] of Object.entries(PORTALS))
   });
 
 scene('flows leave a proxy that acknowledges and passes nothing on', async (t) => {
-  const lab = await echoLab(t, 'tcp', true, false, true);
+  const lab = await echoLab(t, 'tcp', false, true);
   const mend = await lineOf(lab).kill(1);
   const state = await proxy(t, lab);
   const socket = await connected(lab);
@@ -145,7 +145,7 @@ scene('busy flows outlast such a firewall, and end with the exit', async (t) => 
 });
 
 scene('a router that refuses dials does not end the flows of an exit that restarts behind it', async (t) => {
-  const lab = await echoLab(t, 'tcp', true, true);
+  const lab = await echoLab(t, 'tcp', true);
   const socket = await connected(lab);
   await lab.spaces.exit.exec(
     'nft',

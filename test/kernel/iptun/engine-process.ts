@@ -20,8 +20,6 @@ export type HostCall =
       readonly rekeyAfterMs?: number | undefined;
       readonly aegis?: boolean | undefined;
       readonly threads?: number | undefined;
-      /** Its peer counts as a release before 1.7. */
-      readonly older?: boolean | undefined;
     }
   | { readonly verb: 'configure'; readonly config: TunnelConfig }
   /** A session with a peer, made of a shared secret (hex); answers its id. */
@@ -137,7 +135,7 @@ async function answer(call: HostCall): Promise<unknown> {
           keys: {
             current: (peerId) => {
               const sessionId = newest.get(peerId);
-              return sessionId === undefined ? undefined : { sessionId, paths: call.older !== true };
+              return sessionId === undefined ? undefined : { sessionId };
             },
             tunnelKeys: (peerId, epoch) => {
               const sessionId = newest.get(peerId);

@@ -26,8 +26,6 @@ export interface HostOptions {
   readonly rekeyAfterMs?: number | undefined;
   readonly aegis?: boolean | undefined;
   readonly threads?: number | undefined;
-  /** Its peer counts as a release before 1.7. */
-  readonly older?: boolean | undefined;
 }
 
 export async function startHost(netns: Netns, options: HostOptions = {}): Promise<EngineHost> {

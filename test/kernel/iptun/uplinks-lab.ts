@@ -27,16 +27,11 @@ export interface EmulatedLine {
 export interface UplinkLabOptions {
   /** Bare wires unless given. */
   readonly lines?: readonly [EmulatedLine, EmulatedLine];
-  /** Host b is a release before 1.7. */
-  readonly older?: boolean;
   readonly threads?: number;
 }
 
 /** The hosts have no configuration yet. Only a knows an address, as if it were behind NAT. */
-export async function makeUplinkLab(
-  t: Pick<Test, 'teardown'>,
-  { lines, older, threads }: UplinkLabOptions = {},
-) {
+export async function makeUplinkLab(t: Pick<Test, 'teardown'>, { lines, threads }: UplinkLabOptions = {}) {
   const spaces = { a: await makeNetns('a'), b: await makeNetns('b') };
   const { a, b } = spaces;
   const sh = (side: Side, script: string) => spaces[side].exec('sh', '-ec', script);
@@ -61,10 +56,7 @@ export async function makeUplinkLab(
     );
   }
   await sh('b', `ip link set lo up; ip address add ${FAR}/32 dev lo`);
-  const [hostA, hostB] = await Promise.all([
-    startHost(a, { older, threads }),
-    startHost(b, { older, threads }),
-  ]);
+  const [hostA, hostB] = await Promise.all([startHost(a, { threads }), startHost(b, { threads })]);
   const hosts = { a: hostA, b: hostB };
   t.teardown(async () => {
     await Promise.all([hostA.kill(), hostB.kill()]);

@@ -58,22 +58,12 @@ t.test('a call begins on a standby, leaves it for the active line, and survives 
   t.match(await peer('b'), { phase: 'up', refused: { replayed: 0, forged: 0, malformed: 0 } });
 });
 
-for (const [name, older] of [
-  ['a peer that has not learned of the uplinks', false],
-  ['a release before 1.7', true],
-] as const)
-  t.test(`a call to ${name} survives the death of its line`, async (t) => {
-    const { cut, declare, dial, spaces, takes } = await startCall(t, { older });
-    // Such a release drops every datagram whose fourth byte is not zero.
-    if (older)
-      await spaces.b.exec(
-        'nft',
-        'table ip older { chain in { type filter hook input priority 0; udp dport 51840 @th,88,8 != 0 drop; }; }',
-      );
-    await declare('b', null);
-    await declare('a', { standby: 2 });
-    dial();
-    await takes(1);
-    await cut(1);
-    t.ok(await takes(2));
-  });
+t.test('a call to a peer that has not learned of the uplinks survives the death of its line', async (t) => {
+  const { cut, declare, dial, takes } = await startCall(t);
+  await declare('b', null);
+  await declare('a', { standby: 2 });
+  dial();
+  await takes(1);
+  await cut(1);
+  t.ok(await takes(2));
+});

@@ -76,35 +76,27 @@ t.test('a link for shorter packets carries flows without fragments', async (t) =
   }
 });
 
-t.test('one that comes to drop them resets the flows of an older peer, and carries the next', async (t) => {
-  const lab = await startLab('kcp', false);
-  t.teardown(() => lab.stop());
-  const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
-  t.teardown(() => listener.close());
-  t.ok(await echo(lab), 'datagrams of full size are in use');
-  await narrow(lab.spaces);
-  await t.rejects(echo(lab), { code: 'ECONNRESET' });
-  t.ok(await echo(lab), 'the next association goes by the new path');
-});
-
-t.test('the side that sends tells the other, and the flow resumes', async (t) => {
-  const lab = await startLab('kcp');
-  t.teardown(() => lab.stop());
-  const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
-  t.teardown(() => listener.close());
-  t.ok(await echo(lab), 'datagrams of full size are in use');
-  const source = await lab.serve(4, 5_001, (socket) => {
-    socket.on('error', () => undefined);
-    pour(socket, Buffer.alloc(2 ** 20), 100 * LARGE);
-  });
-  t.teardown(() => source.close());
-  const client = lab.dial(SERVER.v4, 5_001);
-  void failure(client);
-  await until(() => client.bytesRead > 2 ** 20, 'it comes');
-  await narrow(lab.spaces);
-  const resumed = async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.entry.detail?.resumed;
-  await until(async () => (await resumed()) !== 0, 'it has another link', 20);
-  // More than the buffers on the way hold.
-  const far = client.bytesRead + 2 ** 25;
-  await t.resolves(until(() => client.bytesRead > far, 'it moves', 30));
-});
+t.test(
+  'on a path that comes to drop them, the side that sends tells the other, and the flow resumes',
+  async (t) => {
+    const lab = await startLab('kcp');
+    t.teardown(() => lab.stop());
+    const listener = await lab.serve(4, 5_000, (socket) => void socket.pipe(socket));
+    t.teardown(() => listener.close());
+    t.ok(await echo(lab), 'datagrams of full size are in use');
+    const source = await lab.serve(4, 5_001, (socket) => {
+      socket.on('error', () => undefined);
+      pour(socket, Buffer.alloc(2 ** 20), 100 * LARGE);
+    });
+    t.teardown(() => source.close());
+    const client = lab.dial(SERVER.v4, 5_001);
+    void failure(client);
+    await until(() => client.bytesRead > 2 ** 20, 'it comes');
+    await narrow(lab.spaces);
+    const resumed = async () => (await lab.entry.stats()).services[SERVICES.plain.id]?.entry.detail?.resumed;
+    await until(async () => (await resumed()) !== 0, 'it has another link', 20);
+    // More than the buffers on the way hold.
+    const far = client.bytesRead + 2 ** 25;
+    await t.resolves(until(() => client.bytesRead > far, 'it moves', 30));
+  },
+);

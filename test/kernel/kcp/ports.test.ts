@@ -25,7 +25,7 @@ async function whenCarried(lab: Lab): Promise<void> {
 
 for (const dialsOut of [false, true])
   scene(`a NAT keeps a dead translation of the ${dialsOut ? 'exit' : 'entry'}'s port`, async (t) => {
-    const lab = await echoLab(t, 'kcp', true, dialsOut);
+    const lab = await echoLab(t, 'kcp', dialsOut);
     await whenCarried(lab);
     await lab.spaces[dialsOut ? 'exit' : 'entry'].exec(
       'nft',
@@ -50,7 +50,7 @@ scene("a firewall that passes only the relay's port still works after silence", 
 });
 
 scene('a modem that takes no packets holds up only its own path', async (t) => {
-  const lab = await echoLab(t, 'kcp', true, false, true);
+  const lab = await echoLab(t, 'kcp', false, true);
   for (const line of [0, 1] as const) await reportOn(lab.entry, line, 'kcp', ({ phase }) => phase === 'up');
   const socket = await connected(lab);
   await echo(socket, 5_000_000);

@@ -6,8 +6,7 @@ import { ECHO, NO_TOTALS } from '../../../src/engines/iptun/totals.ts';
 
 const PEER = { host: '192.0.2.2', port: 4_500 };
 
-/** `answersProbes` is false for version 1.4. */
-export function createSingle(answersProbes = true) {
+export function createSingle() {
   const paths = new PeerPaths(() => 1_500);
   paths.configure({ endpoint: PEER });
   const answers: { readonly at: number; readonly sentAt: number; readonly probe: Probe }[] = [];
@@ -38,10 +37,9 @@ export function createSingle(answersProbes = true) {
         else if (ticket !== totals.echoed)
           end.count({ echoes: totals.echoes + 1, echoed: ticket, rttUs: (next.at - next.sentAt) * 1_000 });
       }
-      const peer = { numbered: false, answers: answersProbes && end.heardAt !== undefined, role: end.role };
-      for (const probe of paths.steer(now, peer).probes) {
+      for (const probe of paths.steer(now, { role: end.role }).probes) {
         const rtt = answerAfter(probe);
-        if (rtt !== undefined && answersProbes) answers.push({ at: now + rtt, sentAt: now, probe });
+        if (rtt !== undefined) answers.push({ at: now + rtt, sentAt: now, probe });
       }
     },
   };

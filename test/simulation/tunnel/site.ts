@@ -49,8 +49,6 @@ export interface SiteOptions {
   readonly lines: readonly Line[];
   /** The exit's lines, if it has declared any. */
   readonly exitLines?: readonly Line[];
-  /** The exit is a release before 1.7: it sends to wherever its newest datagram came from. */
-  readonly older?: boolean;
   /** The paths to all peers that use a standby. */
   readonly sharers?: number;
   /** The exit has addresses for its paths too, although the NAT lets it open none. */
@@ -63,7 +61,7 @@ export interface SiteOptions {
 
 /** The site is behind NAT, so only it has addresses for its paths. */
 export function createSite(options: SiteOptions, fraction: () => number) {
-  const { lines, exitLines = [], older = false, sharers, announced = false, learnsAt = 0 } = options;
+  const { lines, exitLines = [], sharers, announced = false, learnsAt = 0 } = options;
   const far = exitLines.length > 0 ? exitLines.map((_, at) => at + 1) : [0];
   const numbers = lines.flatMap((_, at) => far.map((theirs) => pathNumber(at + 1, theirs)));
   const linesOf = (number: number): Line[] => {
@@ -78,8 +76,6 @@ export function createSite(options: SiteOptions, fraction: () => number) {
   const lastArrival = new Map<string, number>();
   /** Bytes of both directions, by line. */
   const wire = new Map<Line, number>();
-  const returnPath = { number: 0, counter: 0 };
-  let counter = 0;
   let heartbeatAt = 0;
 
   // Both ends use the site's numbers here.
@@ -108,7 +104,6 @@ export function createSite(options: SiteOptions, fraction: () => number) {
       }),
       calls: 0,
       moves: 0,
-      isHeard: false,
       counted: false,
       heardAt: now,
       pause: 0,
@@ -138,31 +133,22 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     if (from === 'exit' && now > (natOpenUntil.get(number) ?? 0)) return;
     at = Math.max(at, lastArrival.get(from + number) ?? 0);
     lastArrival.set(from + number, at);
-    counter += 1;
-    const [step, sent] = [Math.max(Math.ceil(at / STEP_MS) * STEP_MS, now + STEP_MS), counter];
-    const arrive = () => receive(from === 'site' ? 'exit' : 'site', number, { ...datagram, fresh }, at, sent);
+    const step = Math.max(Math.ceil(at / STEP_MS) * STEP_MS, now + STEP_MS);
+    const arrive = () => receive(from === 'site' ? 'exit' : 'site', number, { ...datagram, fresh }, at);
     arrivals.set(step, [...(arrivals.get(step) ?? []), arrive]);
   }
 
-  function receive(side: Side, number: number, datagram: Datagram, at: number, sent: number): void {
+  function receive(side: Side, number: number, datagram: Datagram, at: number): void {
     const end = ends[side];
-    const counts = countsOf(side, older || now < learnsAt ? 0 : number);
+    const counts = countsOf(side, now < learnsAt ? 0 : number);
     end.counted = true;
-    end.isHeard = true;
     counts.receivedDatagrams += 1;
     if (side === 'exit') Object.assign(counts, { endpoint: HEARD_AT, roams: Number(announced) });
-    if (side === 'exit' && sent > returnPath.counter) Object.assign(returnPath, { number, counter: sent });
     const { kind, ticket = 0, probe, arrivedAt = 0, fresh } = datagram;
     if (side === 'exit') heardFresh[fresh ? 'add' : 'delete'](number);
     else if (!fresh || kind === 'answer')
       countsOf(side, number).onFreshPort = countsOf(side, number).roams = Number(fresh);
-    if (kind === 'probe')
-      send(
-        side,
-        older ? returnPath.number : number,
-        { ...datagram, kind: 'answer', size: 40, arrivedAt: at },
-        at,
-      );
+    if (kind === 'probe') send(side, number, { ...datagram, kind: 'answer', size: 40, arrivedAt: at }, at);
     if (kind === 'packet') {
       counts.receivedLoads += 1;
       end.pause = Math.max(end.pause, at - end.heardAt);
@@ -187,7 +173,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
     end.counted = false;
     const role = side === 'site' ? 'exit' : 'other';
     const answersOnly = (path: number) => end.standbys.answersOnly('peer', path);
-    const { probes } = end.paths.steer(now, { numbered: !older, answers: end.isHeard, role, answersOnly });
+    const { probes } = end.paths.steer(now, { role, answersOnly });
     const { calls } = end.paths.snapshot();
     if (calls !== end.calls) end.moves += 1;
     end.calls = calls;
@@ -197,7 +183,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
       send(side, path, { kind: 'probe', size, ticket, probe: { path, at: now }, ...portOf(target) });
   }
 
-  const callsOf = (side: Side): number => (side === 'exit' && older ? returnPath.number : ends[side].calls);
+  const callsOf = (side: Side): number => ends[side].calls;
   const isStandby = (number: number) => linesOf(number).some(({ standby }) => standby);
   /** As operators see them. */
   function reportsOf(side: Side) {
@@ -224,7 +210,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
           .map(([number, ...rest]) => [((number & 15) << 4) | (number >> 4), ...rest]),
       );
   }
-  const sides = older ? (['site'] as const) : (['site', 'exit'] as const);
+  const sides = ['site', 'exit'] as const;
 
   return {
     now: () => now,
@@ -259,7 +245,7 @@ export function createSite(options: SiteOptions, fraction: () => number) {
         for (const side of sides)
           if (now % 100 === ends[side].tickAt && (side === 'site' || now >= learnsAt)) tick(side);
         if (now % 1_000 === 0 && numbers.some(isStandby)) sides.forEach(reportsOf);
-        if (now >= heartbeatAt && !older) heartbeat();
+        if (now >= heartbeatAt) heartbeat();
         if (now % 100 === 0) each();
         for (const side of now % 20 === 0 ? talkers : []) {
           const [line] = linesOf(callsOf(side));

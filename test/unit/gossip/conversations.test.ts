@@ -12,7 +12,7 @@ import {
 import type { Agreement } from '../../../src/gossip/machine/handshake.ts';
 import { admit, candidateOf } from '../../../src/gossip/machine/join.ts';
 import { HANDSHAKE_PATH, readReply, readRequest } from '../../../src/gossip/messages.ts';
-import { PROTOCOL, PROTOCOLS } from '../../../src/gossip/parameters.ts';
+import { PROTOCOL } from '../../../src/gossip/parameters.ts';
 import { open, sealedHeader } from '../../../src/gossip/seal.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 
@@ -26,8 +26,7 @@ const lasting = (value: unknown): unknown => {
 for (const file of conversationFiles()) {
   t.test(`${file}: a later agent answers as the one that was recorded`, async (t) => {
     const exchanges = readConversation(file);
-    const { protocols } = (exchanges[0] as Exchange).says[0] as { protocols: number[] };
-    const [one, two] = [createHost(1, protocols), createHost(2)];
+    const [one, two] = [createHost(1), createHost(2)];
     t.teardown(() => {
       one.close();
       two.close();
@@ -124,48 +123,3 @@ t.test('the present protocol has its conversation, and still speaks so', async (
     shown(then).map(({ step, status, says }) => [step, status, says.map(lasting)]),
   );
 });
-
-t.test(
-  'a release works with the one before it and with the one after it, and says no to others',
-  async (t) => {
-    t.ok(PROTOCOLS.includes(PROTOCOL));
-    t.ok(PROTOCOLS.includes(PROTOCOL - 1));
-    const releases = (version: number) => [version, version - 1].filter((one) => one >= 1);
-    const between = (mine: readonly number[], theirs: readonly number[]): unknown => {
-      const [one, two] = [createHost(1, mine), createHost(2, theirs)];
-      let spoken: unknown;
-      try {
-        shakeHands({ intent: 'join', expected: undefined }, one.deps, (body) => {
-          const answer = atOnce(
-            two.machine.handling({
-              method: 'POST',
-              path: HANDSHAKE_PATH,
-              headers: {},
-              body,
-              remoteAddress: '192.0.2.1',
-            }),
-          );
-          spoken ??= JSON.parse(Buffer.from(answer.body).toString()).protocol;
-          return answer;
-        });
-        return spoken;
-      } catch (error) {
-        return error instanceof Error ? error.message : error;
-      } finally {
-        one.close();
-        two.close();
-      }
-    };
-    const refusal = 'handshake failed: no common protocol version; upgrade the older agent';
-    t.equal(between(PROTOCOLS, PROTOCOLS), PROTOCOL);
-    t.equal(between(PROTOCOLS, releases(PROTOCOL + 1)), PROTOCOL, 'an older one asks');
-    t.equal(between(releases(PROTOCOL + 1), PROTOCOLS), PROTOCOL, 'a newer one asks');
-    t.equal(
-      between(releases(PROTOCOL + 1), releases(PROTOCOL + 1)),
-      PROTOCOL + 1,
-      'the best that both speak',
-    );
-    t.equal(between(PROTOCOLS, releases(PROTOCOL + 2)), refusal);
-    t.equal(between(releases(PROTOCOL + 2), PROTOCOLS), refusal);
-  },
-);

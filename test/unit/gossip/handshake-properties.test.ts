@@ -67,7 +67,8 @@ function handshake(change: (name: Name, body: Buffer) => Buffer): {
     const hello = readHello(value);
     if (hello !== undefined) {
       const result = answerHello(hello, '10.0.0.9', there);
-      if ('failure' in result) return { status: 422, body: Buffer.from('{}') };
+      if ('failure' in result)
+        return { status: 422, body: Buffer.from(JSON.stringify({ error: result.failure.text })) };
       pending = result.pending;
       return { status: 200, body: change('answer', Buffer.from(JSON.stringify(result.answer))) };
     }
@@ -162,7 +163,6 @@ t.test('an untouched handshake comes about', async (t) => {
 });
 
 t.test('nobody in the middle forces the exchange of protocol 1', async (t) => {
-  t.ok(genuine.initiator?.ok && genuine.initiator.agreement.isHybrid && genuine.responder?.isHybrid);
   type Edit = (message: Record<string, unknown>) => object;
   const asIs: Edit = (message) => message;
   const keyless: Edit = ({ ml_kem: _stripped, ...rest }) => rest;
@@ -181,6 +181,18 @@ t.test('nobody in the middle forces the exchange of protocol 1', async (t) => {
       });
       t.same([initiator?.ok, responder], [false, undefined], `hello ${helloName}, answer ${answerName}`);
     }
+});
+
+t.test('an agent that has only protocol 1 is refused by its name and version', async (t) => {
+  for (const side of ['hello', 'answer']) {
+    const { initiator } = handshake((name, body) => {
+      if (name !== side) return body;
+      const { ml_kem: _, from, ...rest } = JSON.parse(body.toString());
+      const protocol = name === 'hello' ? { protocols: [1] } : { protocol: 1 };
+      return Buffer.from(JSON.stringify({ ...rest, ...protocol, from: { ...from, version: 'v1.7.0' } }));
+    });
+    t.match(initiator, { ok: false, failure: { text: /runs v1\.7\.0/ } }, side);
+  }
 });
 
 t.test('a touched one fails, or both believe what the other said', async (t) => {

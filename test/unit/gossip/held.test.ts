@@ -91,7 +91,7 @@ async function star(t: Test) {
       [hub, site, 'responder'],
     ] as const) {
       const keys = derivePairKeys(shared, transcript);
-      const rest = { version: '1.6.0', offset: 0, establishedAt: 0, confirmed: true, endsAt: undefined };
+      const rest = { offset: 0, establishedAt: 0, confirmed: true, endsAt: undefined };
       own.sessions.add(newSession({ peerId: other.id, side, keys, ...rest }));
     }
   }

@@ -84,7 +84,6 @@ t.test('unfinished handshakes', async (t) => {
       to: null,
       offset: 0,
       transcript: new Uint8Array(),
-      isHybrid: true,
       party: { peer_id: 'peer_x' as PeerId } as PendingHandshake['party'],
       keys: { sessionId, erase: () => erased.push(sessionId) } as unknown as PendingHandshake['keys'],
     };

@@ -86,7 +86,8 @@ const party = (n: number) => ({
   version: 'v1.4.0',
 });
 const hello: HandshakeHello = {
-  protocols: [1],
+  protocols: [2, 1],
+  ml_kem: base64(filled(7)),
   intent: 'join',
   to: null,
   challenge: base64(filled(4)),
@@ -95,7 +96,8 @@ const hello: HandshakeHello = {
   from: party(1),
 };
 const answer: HandshakeAnswer = {
-  protocol: 1,
+  protocol: 2,
+  ml_kem: base64(filled(8)),
   nonce: base64(filled(5)),
   ephemeral: base64(responder.publicKey),
   time: 1_767_225_600_010,
@@ -104,7 +106,7 @@ const answer: HandshakeAnswer = {
 
 t.test('the transcript covers every field, and where one ends', async (t) => {
   const transcript = hex(transcriptOf(hello, answer));
-  t.equal(transcript, '2734252f4f1cd80996d448cce6920d2dcec8ed84b593fbce9437685dd8c9d153');
+  t.equal(transcript, '8fdd4926905c5e682448a61d55cb6710af8a0969820b29605f9e2fb67411d3ef');
   const changedParty = fc.constantFrom(
     ...([
       'peer_id',
@@ -135,7 +137,8 @@ t.test('the transcript covers every field, and where one ends', async (t) => {
     { ...hello, challenge: base64(filled(6)) },
     { ...hello, ephemeral: base64(filled(6)) },
     { ...hello, time: hello.time + 1 },
-    { ...hello, protocols: [1, 2] },
+    { ...hello, protocols: [2] },
+    { ...hello, ml_kem: base64(filled(6)) },
     { ...hello, from: { ...hello.from, endpoints: [] } },
     { ...hello, from: { ...hello.from, name: `${hello.from.name}${hello.from.address}`, address: '' } },
   ])

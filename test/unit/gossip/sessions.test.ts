@@ -16,7 +16,6 @@ t.test('who follows the newest session hears of each, before what it replaces is
   let last: Session;
   const make = (confirmed: boolean): Session => {
     last = newSession({
-      version: 'v1.5.0',
       peerId: PEER,
       side: confirmed ? 'initiator' : 'responder',
       keys: derivePairKeys(new Uint8Array(32).fill(1), Buffer.from(String(now))),
@@ -54,7 +53,6 @@ t.test('when the newest session ends, those who follow are given the one before 
   const sessions = createSessions({ local: LOCAL, monotonic: () => now });
   const make = (n: number): Session => {
     const session = newSession({
-      version: 'v1.5.0',
       peerId: PEER,
       side: 'initiator',
       keys: derivePairKeys(new Uint8Array(32).fill(2), Buffer.from(String(n))),
@@ -82,7 +80,6 @@ t.test('when all sessions with a peer end, none becomes current on the way', asy
   for (const side of ['initiator', 'responder'] as const)
     sessions.add(
       newSession({
-        version: 'v1.5.0',
         peerId: PEER,
         side,
         keys: derivePairKeys(new Uint8Array(32).fill(3), Buffer.from(side)),

@@ -108,7 +108,6 @@ struct SetSession {
   bool initiator = false;
   // Dial under this one from now on.
   bool current = false;
-  bool resumes = false, chacha = false, paths = false, rests = false, brief_acks = false, spills = false;
 };
 struct NoSession {
   SessionId id{};

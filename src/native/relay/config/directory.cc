@@ -161,14 +161,7 @@ void Directory::Configure(Peer* peer, const PeerAddress& given, int64_t now_us, 
   for (Path* path : before) {
     if (!path->configured) moved->push_back(path);
   }
-  if (given.paths.empty() && settings.size() == 1) return;
-  has_uplinks_ = true;
-  // An exit calls an older entry back on path 0.
-  Path* first = peer->PathOf(0);
-  const auto was = where(first);
-  first->address = given.address;
-  first->port = given.port;
-  if (was != where(first)) moved->push_back(first);
+  if (!given.paths.empty() || settings.size() != 1) has_uplinks_ = true;
 }
 
 Directory::Changes Directory::Apply(const Configuration& config, int64_t now_us) {
@@ -212,8 +205,7 @@ std::shared_ptr<ServiceState> Directory::Find(Side side, const std::string& id) 
 }
 
 bool Directory::MaySpill(const ServiceState& service) {
-  const std::shared_ptr<Session>& session = PeerOf(service.config->peer)->current;
-  return service.config->has_tunnel && session != nullptr && session->spills;
+  return service.config->has_tunnel && PeerOf(service.config->peer)->current != nullptr;
 }
 
 std::shared_ptr<ServiceState> Directory::FindByMark(uint32_t mark) const {
@@ -254,18 +246,9 @@ std::shared_ptr<Session> Directory::AddSession(const SetSession& given) {
     session->key = given.key;
     session->peer = given.peer;
     session->initiator = given.initiator;
-    session->resumes = given.resumes;
-    session->chacha = given.chacha;
-    session->paths = given.paths;
-    session->rests = given.rests;
-    session->brief_acks = given.brief_acks;
-    session->spills = given.spills;
     PeerOf(given.peer)->roster->AddSession(given.id);
   }
-  if (given.current) {
-    PeerOf(given.peer)->current = session;
-    PeerOf(given.peer)->rests = session->rests;
-  }
+  if (given.current) PeerOf(given.peer)->current = session;
   return session;
 }
 

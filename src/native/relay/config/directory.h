@@ -58,16 +58,13 @@ struct Peer {
   // First thread: when an active path last worked, and whether all paths were down at the last look.
   int64_t worked_at = 0;
   bool cut_off = false;
-  // Its newest session lets standby paths rest.
-  bool rests = false;
 
   Path* PathOf(path::Number number) { return &paths.at(number); }
   // Its agent has said farewell, which ends all its sessions.
   bool Stops() const { return current == nullptr; }
-  bool TellsPaths() const { return current != nullptr && current->paths; }
   // The two ends learn of uplinks at different times, and a full disk keeps one behind for long. An exit behind NAT can only be
   // reached on the paths that it has, so its call link makes a path usable that is not declared here.
-  bool Offers(const Path& path) const { return configured && TellsPaths() && path.pool->calls.holder().number != 0; }
+  bool Offers(const Path& path) const { return configured && !Stops() && path.pool->calls.holder().number != 0; }
   size_t WarmLinks(const Path& path, const Limits& limits, int64_t now_us) const {
     if (!warm || !path.configured) return path.witnessed ? 1 : 0;
     return std::min(limits.warm, path.standby ? 1 : path.IsIdle(now_us, limits) ? limits.idle_warm : limits.warm);

@@ -130,7 +130,7 @@ struct Link : Pollable {
   Peer* peer = nullptr;
   // Over KCP: the one on which its conversation began.
   Path* path = nullptr;
-  // The path as HELLO names it; 0 towards a peer that cannot tell paths apart.
+  // The path as HELLO names it.
   path::Number named = 0;
   std::shared_ptr<Session> session;
   SessionId wanted_session;
@@ -209,7 +209,7 @@ struct Link : Pollable {
   Latest& dialed_in() const { return port == path::Port::kApi ? path->counters->port.dialed_in : path->tcp->dialed_in; }
   bool undecided() const { return early != nullptr || resume != nullptr; }
   bool in_use() const { return flow != nullptr || undecided() || refusing; }
-  bool resumes() const { return stage == Stage::kEstablished && session->resumes; }
+  bool established() const { return stage == Stage::kEstablished; }
 };
 
 using LinkSet = std::unordered_set<Link*>;

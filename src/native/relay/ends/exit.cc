@@ -49,9 +49,7 @@ bool DataFollows(const Link* link) {
 bool Exit::HandleOpen(Link* link, const uint8_t* payload, size_t length) {
   Open open;
   if (!DecodeOpen(payload, length, &open) || open.flow != link->number + 1) return false;
-  if (open.id != 0 && (!link->session->resumes || open.IsLineTest())) return false;
-  if (!open.way.empty() && !link->session->resumes) return false;
-  if (open.may_spill && !link->session->spills) return false;
+  if (open.id != 0 && open.IsLineTest()) return false;
   link->number = open.flow;
   link->trial = {};
   if (ServeOpen(link, &open)) return true;
@@ -363,7 +361,7 @@ void Exit::Opened(Flow* flow) {
 void Exit::AppendOpened(Link* link) {
   uint8_t payload[kFlowLength + 1];
   Store32(payload, link->number);
-  payload[kFlowLength] = link->session->spills && link->flow != nullptr ? link->flow->notes : 0;
+  payload[kFlowLength] = link->flow != nullptr ? link->flow->notes : 0;
   links_.Append(link, FrameType::kOpened, payload, payload[kFlowLength] == 0 ? kFlowLength : sizeof payload);
 }
 

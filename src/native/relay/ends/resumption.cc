@@ -127,7 +127,7 @@ void Resumption::OnArrived(Flow* flow) {
 
 void Resumption::AskForMissing(Link* link) {
   Peer* peer = link->peer;
-  if (!peer->roster->has_missing() || !link->resumes() || links_.IsBackedUp(link)) return;
+  if (!peer->roster->has_missing() || !link->established() || links_.IsBackedUp(link)) return;
   if (!peer->roster->asked.Due(thread_.now(), kMissingEveryUs)) return;
   for (const Missing& missing : peer->roster->NextMissing()) {
     uint8_t payload[kMissingLength];
@@ -164,7 +164,7 @@ void Resumption::Review() {
         entry_.Redirect(peer.get());
         pool_.Hurry(&path);
       }
-      if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(&path) : nullptr; link != nullptr && link->resumes()) {
+      if (Link* link = peer->roster->has_lost() ? pool_.AnyIdle(&path) : nullptr; link != nullptr && link->established()) {
         for (const uint64_t lost : peer->roster->TakeLost()) SendLost(link, lost);
       }
     }

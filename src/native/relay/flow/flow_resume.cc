@@ -222,11 +222,6 @@ void Flows::EndSuspension(Flow* flow) {
 
 void Flows::SendResume(Flow* flow) {
   Link* link = flow->link;
-  if (!link->session->resumes) {
-    flow->resume.given_up = true;
-    NoteNotResumed(flow, "the peer now runs a version that cannot resume it");
-    return links_.Close(link, nullptr);
-  }
   uint8_t payload[kResumeLength];
   EncodeResume({link->number, flow->open.id, ++flow->resume.attempt, flow->heard(), flow->resume.opened_under}, payload);
   links_.Append(link, FrameType::kResume, payload, sizeof payload);

@@ -80,14 +80,10 @@ void Flows::Attach(Flow* flow, Link* link) {
   if (flow->suspended()) return SendResume(flow);
   // A connection uses its route even if it never sends a byte.
   NoteUsage(flow, {});
-  if (link->session->resumes && thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
+  if (thread_.limits().resume_timeout > 0 && !flow->open.IsLineTest()) Enlist(flow);
   uint8_t payload[kMaxOpen];
-  const Way way = flow->open.way;
   const Address source = std::exchange(flow->open.source, flow->service->config->ShownSource(flow->open));
-  if (!link->session->resumes) flow->open.way = {};
-  if (!link->session->spills) flow->open.may_spill = false;
   const size_t length = EncodeOpen(flow->open, payload);
-  flow->open.way = way;
   flow->open.source = source;
   links_.Append(link, FrameType::kOpen, payload, length);
   // By the end of the round the client's first data may be here.
@@ -181,7 +177,7 @@ bool Flows::OnFrame(Flow* flow, FrameType type, const uint8_t* payload, size_t l
       return true;
     case FrameType::kOpened:
       if (flow->side != Side::kEntry || Load32(payload) != number) return false;
-      if (length > kFlowLength && (!flow->link->session->spills || payload[kFlowLength] > kAllNotes)) return false;
+      if (length > kFlowLength && payload[kFlowLength] > kAllNotes) return false;
       if (flow->connected()) return true;
       if (length > kFlowLength) flow->notes = payload[kFlowLength];
       NoteOpened(flow);

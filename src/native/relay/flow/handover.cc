@@ -15,7 +15,7 @@ void CloseLinks(Thread& thread, Links& links, ParcelWriter& parcel) {
     if (link->dead) continue;
     const bool quiet = link->flow == nullptr && link->tail == nullptr && link->pinged_at <= link->heard_at && link->out.empty();
     const bool witness =
-        quiet && link->dialer() && link->resumes() && link->stream == nullptr && witnesses[link->peer]++ < kWitnesses;
+        quiet && link->dialer() && link->established() && link->stream == nullptr && witnesses[link->peer]++ < kWitnesses;
     Descriptor copy(witness ? fcntl(link->fd, F_DUPFD_CLOEXEC, 0) : -1);
     thread.Unwatch(link);
     links.Close(link, "the agent restarts");

@@ -146,7 +146,7 @@ void Watchdog::PingIdle(Path* path, const std::vector<Link*>& links) {
     if (link->dead || link->pinged_at > link->heard_at) continue;
     const bool due = used_at(link) < due_before || (polls && link == oldest);
     if (path->rest->rests(now) ? !path->rest->HasTurn(now, used_at(link)) : !due) continue;
-    if (is_proven && link->resumes() && used_at(link) >= path->counters->lost) {
+    if (is_proven && link->established() && used_at(link) >= path->counters->lost) {
       SendHeartbeat(link);
       continue;
     }

@@ -145,8 +145,8 @@ void Links::ScheduleKeepalive(Link* link, int64_t spread) {
 void Links::StartHello(Link* link) {
   RAND_bytes(link->dialer_nonce.data(), static_cast<int>(link->dialer_nonce.size()));
   uint8_t hello[kHelloLength];
-  link->offered = link->session->Offer(thread_.limits().suite);
-  link->named = link->session->paths ? link->path->id.number : 0;
+  link->offered = thread_.limits().suite;
+  link->named = link->path->id.number;
   EncodeHello(link->session->id, link->dialer_nonce, link->offered, hello, link->named);
   link->stage = Link::Stage::kWelcome;
   AppendRaw(link, hello, sizeof hello);
@@ -183,7 +183,7 @@ void Links::ContinueHello(Link* link, std::shared_ptr<Session> session) {
   RAND_bytes(nonce.data(), static_cast<int>(nonce.size()));
   const bool awaited = link->stage == Link::Stage::kAwaitSession;
   link->stage = Link::Stage::kConfirm;
-  const Suite suite = link->session->Choose(thread_.limits().suite, link->offered);
+  const Suite suite = ChooseSuite(thread_.limits().suite, link->offered);
   Agree(link, !link->session->initiator, nonce, suite);
   uint8_t welcome[kWelcomeLength];
   EncodeWelcome(nonce, suite, welcome);
@@ -207,13 +207,10 @@ void Links::Agree(Link* link, bool dialer_is_initiator, const Nonce& acceptor, S
 
 bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   if (CRYPTO_memcmp(payload, link->transcript.data(), link->transcript.size()) != 0) return false;
-  if (type != FrameType::kConfirm && (link->dialer() || !link->session->resumes)) return false;
+  if (type != FrameType::kConfirm && link->dialer()) return false;
   link->timer.Cancel();
   // Only now is the number in HELLO known to be the peer's.
   if (!link->dialer()) link->path = directory_.PathOf(link->peer, path::Turned(link->named));
-  // The callbacks of an exit that cannot tell paths apart serve the first.
-  const std::vector<Path*>& configured = link->peer->configured_paths;
-  if (type != FrameType::kConfirm && !link->session->paths && !configured.empty()) link->path = configured[0];
   sockaddr_storage remote;
   if (socklen_t length = sizeof remote; link->path->id.number != 0 && getpeername(link->fd, reinterpret_cast<sockaddr*>(&remote), &length) == 0) {
     thread_.counters().SetRemote(link->path->counters.get(), RemoteText(remote));
@@ -251,7 +248,7 @@ bool Links::Confirmed(Link* link, FrameType type, const uint8_t* payload) {
   }
   if (link->dialer()) {
     if (link->session->retired) link->retiring = true;
-    SetGentle(link, link->session->resumes);
+    SetGentle(link, true);
     handler_.OnDialed(link);
     return true;
   }

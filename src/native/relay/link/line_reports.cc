@@ -22,7 +22,7 @@ void LineReports::Send() {
   const int64_t now = thread_.now();
   std::unordered_map<Path*, Way> ways;
   for (Link* link : links_.all()) {
-    if (link->dead || !link->resumes() || link->retiring || !link->carrier()) continue;
+    if (link->dead || !link->established() || link->retiring || !link->carrier()) continue;
     if (link->flow == nullptr) {
       if (link->stream == nullptr && link->training == 0 && !link->watch.suspect) ways[link->path].idle = link;
     } else if (now - link->flow->moved_at < kEveryUs || !link->writable) {

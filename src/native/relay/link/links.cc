@@ -131,7 +131,7 @@ void Links::NoteEnd(Link* link, bool orderly) {
   }
   // After an error that a send has taken, recv reports an end, too.
   const bool bare_fin = orderly && path.finished && link->flow == nullptr;
-  if (!link->dialer() && link->resumes() && bare_fin) link->path->tcp->OnClosedWithoutBye(now, link->peer->Stops());
+  if (!link->dialer() && link->established() && bare_fin) link->path->tcp->OnClosedWithoutBye(now, link->peer->Stops());
 }
 
 // Only a link with unfinished input has a buffer.
@@ -229,7 +229,6 @@ bool Links::Step(Link* link, size_t* budget, bool* progress) {
 }
 
 bool Links::OnFrame(Link* link, FrameType type, const uint8_t* payload, size_t length) {
-  if (type >= FrameType::kAck && !link->session->resumes) return false;
   switch (type) {
     case FrameType::kPing:
       if (!IsBackedUp(link)) {
@@ -426,7 +425,7 @@ void Links::Close(Link* link, const char* reason) {
     Remove(link, reason);
     return;
   }
-  const bool says_bye = link->dialer() && link->resumes() && link->flow == nullptr && !leaving_;
+  const bool says_bye = link->dialer() && link->established() && link->flow == nullptr && !leaving_;
   if (says_bye && reason == nullptr) {
     Append(link, FrameType::kBye, nullptr, 0);
     Flush(link);

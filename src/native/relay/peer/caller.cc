@@ -15,10 +15,10 @@ constexpr int64_t kServedBackoffUs = 4 * kLongestBackoffUs;
 // Twice the dials that an entry has under way.
 constexpr size_t kMostTurning = 128;
 
-// An entry that cannot tell paths apart takes one call link, on path 0.
+// Without a session only path 0 is served, which asks for one.
 // Call links on a stray in both directions would keep it for ever.
 bool Serves(const Path& path) {
-  return path.peer->served && (path.peer->TellsPaths() ? path.configured && !path.stray : path.id.number == 0);
+  return path.peer->served && (path.peer->Stops() ? path.id.number == 0 : path.configured && !path.stray);
 }
 
 }  // namespace
@@ -90,14 +90,12 @@ void Caller::Review(Path* path, State& state) {
     state.missed_since = now;
   }
   if (state.link != nullptr && Works(path, state.link) && !state.stale) {
-    if (state.borrows_standby && now >= state.dial_at + kLongestBackoffUs) Dial(path, state, true);
-    if (state.borrows_standby) return;
     for (Link* link : LinkSet(state.dials)) links_.Close(link, nullptr);
     return;
   }
   // A dial that began in an outage would repeat its SYN only seconds later.
   if (now < state.dial_at || !(state.dials.empty() || IsUrgent(path, state))) return;
-  if (path->rest->Allows(path::Rest::kCallLink, now, state.backoff_us > kHurriedUs)) Dial(path, state, false);
+  if (path->rest->Allows(path::Rest::kCallLink, now, state.backoff_us > kHurriedUs)) Dial(path, state);
 }
 
 // Only a packet from here finds out that a NAT has forgotten the link. While flows move, the entry may need it at any moment.
@@ -116,27 +114,18 @@ bool Caller::Works(Path* path, Link* link) {
   return !link->dead;
 }
 
-void Caller::Dial(Path* path, State& state, bool only_active) {
+void Caller::Dial(Path* path, State& state) {
   const int64_t longest = state.answered ? kMostBackoffUs : state.is_served_by_api ? kServedBackoffUs : kLongestBackoffUs;
   state.backoff_us = std::min(longest, std::max(kHurriedUs, 2 * state.backoff_us));
   state.dial_at = thread_.now() + (IsUrgent(path, state) ? kHurriedUs : state.backoff_us);
   if (path->peer->current == nullptr) return thread_.Emit("want", {{"peer", path->peer->id}});
-  if (!path->peer->current->resumes) return;
   path->rest->OnDial(path::Rest::kCallLink, thread_.now());
-  const uint32_t in_use = path->mark;
-  // Path 0 borrows the uplinks in turn, and keeps the one that gets through.
-  for (size_t left = path->configured ? 0 : path->peer->configured_paths.size(); left > 0; left -= 1) {
-    const Path* lender = path->peer->configured_paths[state.turn++ % path->peer->configured_paths.size()];
-    path->mark = lender->mark;
-    if (!only_active || !lender->standby) break;
-  }
   const auto port = state.is_served_by_api ? std::optional(path::Port::kCarrier) : std::nullopt;
   if (Link* link = links_.Dial(path, Link::Role::kCaller, std::nullopt, port)) {
     state.dials.insert(link);
   } else if (errno == ENETUNREACH || errno == EHOSTUNREACH || errno == EADDRNOTAVAIL) {
     state.cause = path::Cause::kNoRoute;
   }
-  path->mark = in_use;
 }
 
 // The witness may have died with the last call link.
@@ -150,7 +139,6 @@ void Caller::SetWitness(Path* path, bool wanted) {
 void Caller::HangUp(Path* path, State& state) {
   SetWitness(path, false);
   state.missed_since = state.backoff_us = 0;
-  state.turn = 0;
   state.answered = false;
   state.cause = path::Cause::kSilent;
   for (Link* link : LinkSet(state.dials)) links_.Close(link, nullptr);
@@ -167,12 +155,6 @@ void Caller::OnDialed(Link* link) {
   for (Link* other : LinkSet(state.dials)) links_.Close(other, nullptr);
   if (state.link != nullptr) links_.Close(state.link, nullptr);
   state.link = link;
-  state.borrows_standby = false;
-  for (const Path* lender : link->peer->configured_paths) {
-    if (link->path->configured || lender->mark != MarkOf(link->fd)) continue;
-    link->path->mark = lender->mark;
-    state.borrows_standby = lender->standby;
-  }
   state.answered = true;
   state.cause = path::Cause::kSilent;
   state.stale = link->session != link->peer->current;

@@ -42,9 +42,6 @@ class Caller {
     bool is_served_by_api = false;
     // The call link leads to an old address, or has an old session.
     bool stale = false;
-    // Towards an older entry: the uplink for the next dial, and whether the call link is on a standby.
-    size_t turn = 0;
-    bool borrows_standby = false;
     // Of its last failed dial.
     path::Cause cause = path::Cause::kSilent;
   };
@@ -54,7 +51,7 @@ class Caller {
   bool IsOverdue(const Path* path) const;
   bool IsUrgent(const Path* path, const State& state) const;
   bool Works(Path* path, Link* link);
-  void Dial(Path* path, State& state, bool only_active);
+  void Dial(Path* path, State& state);
   void SetWitness(Path* path, bool wanted);
   void HangUp(Path* path, State& state);
 

@@ -37,9 +37,9 @@ void Liveness::Check() {
   const int64_t now = thread_.now();
   std::unordered_map<Path*, Link*> to_ask;
   for (Link* link : links_.Snapshot()) {
-    if (link->dead || link->stage != Link::Stage::kEstablished) continue;
+    if (link->dead || !link->established()) continue;
     if (link->stream == nullptr) CheckLink(link);
-    if (link->dead || !link->resumes() || !link->carrier()) continue;
+    if (link->dead || !link->carrier()) continue;
     path::Tcp& state = *link->path->tcp;
     if (Flow* flow = link->flow; flow != nullptr && flow->resumable()) {
       if (now - flow->resume.joined_at >= path::kProvenUs) flow->resume.strikes = 0;
@@ -142,7 +142,7 @@ void Liveness::CheckLink(Link* link) {
 
 // The peer reads a PING at once, unless a flow's data lies before it. That excuse ends when no link can be made either.
 bool Liveness::OwesAnswer(const Link* link) const {
-  if (!link->pooled() || !link->resumes() || link->stalled || !IsReplaceable(link)) return false;
+  if (!link->pooled() || !link->established() || link->stalled || !IsReplaceable(link)) return false;
   const Flow* flow = link->flow;
   const bool clear = link->tail == nullptr && (flow == nullptr || flow->suspended() || flow->resume.acknowledged == flow->said());
   return clear || (!link->path->tcp->reached() && link->path->tcp->Silent(thread_.now()));
@@ -162,7 +162,7 @@ void Liveness::Judge(Link* link, const PathSample& sample, int64_t since) {
   } else if (link->tail != nullptr) {
     silence.load = Load::kAnswer;
   }
-  const bool watchable = link->resumes() && link->carrier();
+  const bool watchable = link->established() && link->carrier();
   silence.dialer = link->dialer() && watchable && (flow == nullptr || flow->resumable());
   silence.doubted = link->watch.suspect;
   silence.one_probe = sample.probes == 1;
@@ -220,7 +220,7 @@ void Liveness::OnSilent(Path* path, const LinksSilent& silent) {
     }
     // The unread data of a stalled link may hide the news that the peer cannot send it again.
     const bool spared = link->stalled || (link->flow != nullptr && crowd.Spares(thread_.now() - link->flow->moved_at));
-    if (!link->resumes() || (spared && link->watch.unanswered_at == 0)) continue;
+    if (!link->established() || (spared && link->watch.unanswered_at == 0)) continue;
     link->watch.suspect = true;
     if (silent.verdict == Verdict::kOutage) {
       links_.Close(link, kSilent);

@@ -21,9 +21,6 @@ std::deque<Link*>::iterator Best(std::deque<Link*>& idle) {
   return std::max_element(idle.rbegin(), idle.rbegin() + std::min(kChosenAmong, static_cast<long>(idle.size())), worse).base() - 1;
 }
 
-// An exit's witness for an older entry is on path 0, whatever uplinks the exit has.
-bool Keeps(const Path& path) { return path.configured || (path.witnessed && path.peer->configured); }
-
 // Ends a dial that is no longer needed, which is no failure.
 void Abandon(Links& links, Link* link) {
   link->retiring = true;
@@ -128,7 +125,7 @@ void Pool::OnDialed(Link* link) {
   const bool direct = link->role == Link::Role::kDialed && link->port == path::Port::kCarrier;
   stock.path->tcp->OnMade(thread_.now(), link->begun_at, direct);
   // The peer has lost its address or its use meanwhile. A thread that learns this late replaces the links that the others close.
-  if (!Keeps(*stock.path) || (!stock.path->peer->wanted && !stock.path->witnessed)) link->retiring = true;
+  if (!stock.path->configured || (!stock.path->peer->wanted && !stock.path->witnessed)) link->retiring = true;
   // Offered first, or another thread would miss the link in the count and dial one more.
   Offer(stock, link);
   stock.ledger->EndDial();
@@ -230,7 +227,7 @@ void Pool::ReviewStandbys(Peer* peer) {
       path->counters->renewed.Note(now);
       path->rest->Retry();
     }
-    path->rest->Configure(path->standby && peer->rests ? turn_us : 0, path->sharers, path->place);
+    path->rest->Configure(path->standby ? turn_us : 0, path->sharers, path->place);
     if (!path->standby) continue;
     const PathCounters& counters = *path->counters;
     const bool stands_in = peer->worked_at < now && (works || now - peer->worked_at < kEagerTurns * turn_us);
@@ -296,7 +293,7 @@ void Pool::OnClosed(Link* link, bool leased, bool lost) {
 }
 
 void Pool::Review(Path* path) {
-  if (!Keeps(*path)) CloseSilent(path, INT64_MAX);
+  if (!path->configured) CloseSilent(path, INT64_MAX);
   Refill(StockOf(path));
 }
 
@@ -354,7 +351,7 @@ void Pool::CloseSilent(Path* path, int64_t since) {
 }
 
 void Pool::Refill(Stock& stock) {
-  if (!dialing_ || !Keeps(*stock.path)) return;
+  if (!dialing_ || !stock.path->configured) return;
   const Path& path = *stock.path;
   const bool allowed =
       path.rest->Allows(path::Rest::kLink, thread_.now(), path.tcp->phase() == path::Phase::kDown && !path.tcp->reached());

@@ -24,13 +24,12 @@ path::Offer OfferOf(const Path* path, bool with_new) {
 
 }  // namespace
 
-// A peer that cannot tell paths apart gets only the first.
 std::vector<Path*> Spreader::BestOf(Peer* peer, const Flow* flow) const {
   const path::Rank best = peer->BestRank(thread_.now(), flow->avoids_standby());
   std::vector<Path*> paths;
   for (Path* path : peer->configured_paths) {
     if (path->standby && flow->avoids_standby()) continue;
-    if (path->Rank(thread_.now()) == best && (paths.empty() || peer->TellsPaths())) paths.push_back(path);
+    if (path->Rank(thread_.now()) == best) paths.push_back(path);
   }
   return paths;
 }

@@ -5,8 +5,8 @@ import { createSingle } from '../../../simulation/tunnel/single.ts';
 const TICK_MS = 100;
 
 /** The small probes of 30 s after a quiet start, as `time target`. `each` acts for the peer, and answers whether a probe passes. */
-function probes(each: (end: ReturnType<typeof createSingle>, now: number) => boolean, answersProbes = true) {
-  const end = createSingle(answersProbes);
+function probes(each: (end: ReturnType<typeof createSingle>, now: number) => boolean) {
+  const end = createSingle();
   const sent: string[] = [];
   end.tick(-1_100, () => 10);
   end.hear(-1_000);
@@ -19,29 +19,6 @@ function probes(each: (end: ReturnType<typeof createSingle>, now: number) => boo
   }
   return sent;
 }
-const send = (end: ReturnType<typeof createSingle>) =>
-  end.count({ sentPackets: end.totals().sentPackets + 1 });
-
-t.test(
-  'version 1.4 gets a keepalive, and its configured address only when packets stay unanswered',
-  async (t) => {
-    const answeredUntil = (last: number) =>
-      probes((end, now) => {
-        if (now <= 8_000) send(end);
-        if (now <= last) end.hear(now);
-        return true;
-      }, false);
-    t.strictSame(answeredUntil(30_000), ['24000 current']);
-    t.strictSame(answeredUntil(3_000), [
-      '5000 configured',
-      '5000 current',
-      '7100 configured',
-      '7100 current',
-      '9700 configured',
-      '9700 current',
-    ]);
-  },
-);
 
 t.test('an exit that only answers probes its entry after a silence, for as long as it lasts', async (t) => {
   const heardUntil = (last: number) =>

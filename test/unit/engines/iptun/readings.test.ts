@@ -21,7 +21,7 @@ t.test('the first reading names every counter, and later ones only the changes',
   });
   // Without a key the threads send nothing.
   const apply = (address: string, token: number) => {
-    const paths = { endpoint: { to: { address, port: 9 }, token }, numbered: false, calls: 0, further: [] };
+    const paths = { endpoint: { to: { address, port: 9 }, token }, calls: 0, further: [] };
     const peer = { id: 7, policy: 7, largestDatagram: 1_472, paths, receive: [], limits: [] };
     addon.tunnelApply(slot, encodeSnapshot([{ ...peer, tun: undefined, send: undefined }]));
     return (JSON.parse(addon.tunnelRead(slot)) as Reading).peers;
@@ -33,7 +33,7 @@ t.test('the first reading names every counter, and later ones only the changes',
   });
   const facts = { peerId: 'b', device: '', since: 0, epoch: 0, aead: 1, phase: 'up', mtu: 0 } as const;
   statsOf({ ...facts, endpoint: undefined, heardAt: undefined }, named, 0);
-  t.strictSame([named.opensAegis, named.answersProbes], [0, 0]);
+  t.equal(named.opensAegis, 0);
 
   t.strictSame(apply('192.0.2.1', 1), []);
   const endpoint = { address: '2001:db8::1', port: 9 };

@@ -13,13 +13,13 @@ type Figures = Partial<LineDirection>;
 const UP: PathMeasure = { state: 'up', roundTripMs: 60, loss: null, lossSamples: 0 };
 
 /** One peer's choices over time. Each look comes after the dwell, unless it names its wait. */
-function peer(modelled = true) {
+function peer() {
   let last: Choice | undefined;
   let now = 0;
   return (out: Figures, from?: Figures, wait = DWELL_MS): Choice => {
     now += wait;
     const line = { out: direction(out), ...(from && { in: direction(from) }) };
-    last = chooseTransport({ path: UP, line, modelled }, last, now);
+    last = chooseTransport({ path: UP, line }, last, now);
     return last;
   };
 }
@@ -34,7 +34,7 @@ t.test('the first figures decide', async (t) => {
     [{ ownLoss: 0.03 }, { rateBits: 900e6 }, 'kcp', '3.0 % loss, 60 ms'],
   ];
   for (const [out, from, transport, reason] of cases) t.has(peer()(out, from), { transport, reason });
-  const choose = (path: PathMeasure) => chooseTransport({ path, line: {}, modelled: true }, undefined, 0);
+  const choose = (path: PathMeasure) => chooseTransport({ path, line: {} }, undefined, 0);
   t.equal(choose(UP).transport, 'kcp', "the association's round trip is enough");
   t.equal(choose({ ...UP, state: 'unreachable' }).transport, 'tcp');
   t.has(choose({ ...UP, roundTripMs: 0 }), { transport: 'tcp', reason: 'the path is being measured' });
@@ -82,11 +82,4 @@ t.test('a round trip near a bound changes nothing, and a local one ends KCP at o
     ['tcp', 'kcp', 'kcp', 'tcp', 'tcp', 'kcp'],
   );
   t.equal(look({ baseRttMs: 0.2 }, undefined, 2_000).transport, 'tcp');
-});
-
-t.test('beside an older peer only loss calls for KCP, also when TCP has measured it', async (t) => {
-  const look = peer(false);
-  t.has(look({ limitFound: true }), { transport: 'tcp', reason: 'the path is being measured' });
-  t.equal(look({ limitFound: true, ownLoss: 0.001 }).transport, 'tcp');
-  t.equal(look({ ownLoss: 0.03 }).transport, 'kcp');
 });

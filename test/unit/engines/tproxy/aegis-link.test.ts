@@ -70,12 +70,6 @@ t.test('handshake, PING and PONG', async (t) => {
       ...session,
       id: hex(session.sessionId),
       current: true,
-      resumes: false,
-      chacha: false,
-      paths: false,
-      rests: false,
-      briefAcks: false,
-      spills: false,
     },
     { kind: 'listen', fd, captured: false, port },
   ] satisfies RelayCommand[]) {
