@@ -35,10 +35,16 @@ export function variantOf(tree: Tree, version: string, kind: keyof typeof VARIAN
   return { ...tree, directory, version };
 }
 
+/** A bare Debian lacks this library of Node's. */
+const runtime = (): readonly string[] => [
+  process.execPath,
+  run(['g++', '-print-file-name=libatomic.so.1']).trim(),
+];
+
 /** The Node that runs the tests, with the binaries of this clone. They need no compiling. */
 export const cloneBinaries = (): Binaries => ({
   architecture: 'x64',
-  runtime: [process.execPath],
+  runtime: runtime(),
   components: [],
   sqlite: join(ROOT, 'node_modules/better-sqlite3/build/Release'),
   addons: join(ROOT, 'src/native/build/Release'),
@@ -47,9 +53,9 @@ export const cloneBinaries = (): Binaries => ({
 const PACK = `
   const { packDeb, packTarball } = await import('./ops/package/archives.ts');
   const { assembleTree } = await import('./ops/package/tree.ts');
-  const output = process.argv[1];
+  const [output, ...runtime] = process.argv.slice(1);
   const tree = assembleTree(output + '/released-' + process.pid, {
-    architecture: 'x64', runtime: [process.execPath], components: [],
+    architecture: 'x64', runtime, components: [],
     sqlite: 'node_modules/better-sqlite3/build/Release', addons: 'src/native/build/Release',
   });
   for (const pack of [packDeb, packTarball]) pack(tree, output, 'fast');`;
@@ -57,7 +63,7 @@ const PACK = `
 /** Writes the .deb and the tarball of a release, packed by its own scripts around this host's Node. */
 export async function packRelease(version: Release, output: string): Promise<void> {
   const [main = ''] = await releaseCommand(version);
-  run([process.execPath, '--import=tsx', '--input-type=module', '-e', PACK, output], {
+  run([process.execPath, '--import=tsx', '--input-type=module', '-e', PACK, output, ...runtime()], {
     cwd: join(main, '../../..'),
   });
 }

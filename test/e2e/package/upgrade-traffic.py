@@ -1,4 +1,4 @@
-"""Traffic that runs through an upgrade: `serve`, `talk SERVER`, `call PEER PORT` or `knock SERVER`. Each prints a line for what it receives."""
+"""Traffic that runs through an upgrade: `serve`, `talk SERVER`, `call PEER PORT`, `answer PEER PORT` or `knock SERVER`. Each prints a line for what it receives."""
 import itertools, socket, sys, threading, time
 
 # The capture of setup/offices.py looks for this text.
@@ -45,10 +45,11 @@ def talk(server):
         time.sleep(0.1)
 
 
-def call(peer, port):
+def call(peer, port, answers=False):
     """Both ends send from and to this port, and neither follows a translated port or address."""
     s = udp(int(port))
     s.connect((peer, int(port)))
+    if answers: s.recv(100)
     forever(lambda: s.send(SECRET), 0.05)
     forever(lambda: s.recv(100) and print(time.monotonic(), flush=True))
 
@@ -60,4 +61,4 @@ def knock(server):
         forever(lambda port=port: udp(port).sendto(SECRET, (server, DENIED_PORT)), 0.2)
 
 
-{'serve': serve, 'talk': talk, 'call': call, 'knock': knock}[sys.argv[1]](*sys.argv[2:])
+{'serve': serve, 'talk': talk, 'call': call, 'answer': lambda *ends: call(*ends, True), 'knock': knock}[sys.argv[1]](*sys.argv[2:])
