@@ -97,6 +97,7 @@ import {
   RouteIncludeLocalSet,
   RouteIncludeSiteSet,
   RouteNarrowAdded,
+  RouteSettingsSet,
   RouteSiteAdded,
   RouteUpdated,
   ServiceChosenFlowsReset,
@@ -114,6 +115,7 @@ import {
   ServiceStandbyUseSet,
   ServiceUnreachable,
   ServiceUpdated,
+  SettingsSet,
 } from './catalogue/service.ts';
 import {
   InvitationOverlapsConfirmed,
@@ -262,6 +264,7 @@ export const CATALOGUE = {
     "A full member set whether a peer's forward rules decide on carried TCP.",
     'joining',
   ),
+  'peer.settings_set': row('config', 1, SettingsSet, 'One setting of a peer was set.'),
   'peer.limited': row(
     'config',
     1,
@@ -305,6 +308,7 @@ export const CATALOGUE = {
     SiteLocalNetworksSet,
     'The networks that a site keeps local were set.',
   ),
+  'site.settings_set': row('config', 1, SettingsSet, 'One setting of a site was set.'),
   'site.networks_blocked': row(
     'config',
     1,
@@ -357,6 +361,7 @@ export const CATALOGUE = {
     ServiceStandbyUseSet,
     'A service was allowed or forbidden to use standby uplinks.',
   ),
+  'service.settings_set': row('config', 1, SettingsSet, 'One setting of a service was set.'),
   'service.flows_reset': row(
     'config',
     1,
@@ -397,6 +402,7 @@ export const CATALOGUE = {
     RouteIncludeSiteSet,
     "Routes were set to include or exclude the entry's client networks.",
   ),
+  'route.settings_set': row('config', 1, RouteSettingsSet, 'One setting of some routes was set.'),
   'route.deleted': row('config', 1, RouteDeleted, 'A route was deleted.'),
   'credential.created': row('config', 1, Credential, 'An OAuth2 client was created.', 'credential'),
   'credential.issued': row(

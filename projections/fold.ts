@@ -5,9 +5,10 @@ import type { Forks } from '../events/log/contract.ts';
 import { isAboutRoutes } from '../events/log/outline.ts';
 import { type Claim, claimOf } from '../events/roles/claims.ts';
 import { cutOf, isPastEnd, meaningOf, type Signed, wasLimited } from '../events/roles/standing.ts';
+import { SHARED_SCHEMAS } from '../events/shared-settings.ts';
 import { atOnce, type Work } from '../src/scheduling/slices.ts';
 import type { ClientId, PeerId, RouteKey, ServiceId } from '../src/vocabulary/brand.ts';
-import { setsRoutes } from '../src/vocabulary/route-settings.ts';
+import { type AddedRouteSettings, setsRoutes } from '../src/vocabulary/route-settings.ts';
 import { memoLast } from './desired/memo.ts';
 import { sha256 } from './digest.ts';
 import { AccessRules } from './folds/access-rules.ts';
@@ -43,12 +44,16 @@ export interface Touched {
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
 const REVISION = 17;
 /**
- * Version of the fold as it stands in snapshots: its revision and the versions of the events it understands, because an event
+ * Version of the fold as it stands in snapshots: its revision and the events and settings it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
  */
 export const FOLD_VERSION: number = Number.parseInt(
   sha256(
-    JSON.stringify([REVISION, Object.entries(CATALOGUE).map(([type, row]) => [type, row.version])]),
+    JSON.stringify([
+      REVISION,
+      Object.entries(CATALOGUE).map(([type, row]) => [type, row.version]),
+      SHARED_SCHEMAS,
+    ]),
   ).slice(0, 7),
   16,
 );
@@ -297,7 +302,7 @@ export class Fold implements Views {
     }
     if (setsRoutes(event)) {
       const keys = event.data.routes as RouteKey[];
-      this.#routes.set(keys, event.data, stamp);
+      this.#routes.set(keys, event.data as AddedRouteSettings, stamp);
       for (const key of keys) touched?.routes.add(key);
       touched?.views.add('routes');
     } else if (event.type === 'license.installed') {

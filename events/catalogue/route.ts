@@ -91,3 +91,9 @@ export const RouteIncludeSiteSet = Type.Object(
   },
   { additionalProperties: false },
 );
+
+/** The same for one shared setting, which is a further field as in `SettingsSet`. */
+export const RouteSettingsSet = Type.Object({
+  service_id: ServiceIdField,
+  routes: RouteIncludeLocalSet.properties.routes,
+});

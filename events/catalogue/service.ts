@@ -51,6 +51,9 @@ const released = settingSchemas(RELEASED_FIELDS);
 /** The oldest events have no `on_failure`. */
 const settings = { ...released, on_failure: Type.Optional(released.on_failure) };
 
+/** Any setting and value, because a member must store those of a later release. `events/shared-settings.ts` checks them on reading. */
+export const SettingsSet = Type.Unsafe<Record<never, never>>(Type.Object({}));
+
 export const ServiceCreated = Type.Object(settings, { additionalProperties: false });
 /** Only the fields that changed; each is a last-writer-wins register of its own. */
 export const ServiceUpdated = Type.Partial(Type.Object(settings), {

@@ -5,14 +5,16 @@ import { canonicalIp, faultOfUplinks } from '../../src/vocabulary/net/uplinks.ts
 import { namesSites } from '../../src/vocabulary/sites.ts';
 import { versionOf } from '../catalogue.ts';
 import type { AnyEvent, StoredEvent } from '../envelope.ts';
+import { setsShared, sharedRowOf } from '../shared-settings.ts';
 
 /**
- * Why the data of an event must not be read. `newer`: this version does not know the type or its version, so no schema was checked.
+ * Why the data of an event must not be read. `newer`: this version does not know the type, its version or its setting, so no schema was checked.
  * `malformed`: an address or a port is invalid. No decision makes such an event, and one rule that the kernel refuses keeps a host
  * from all the others.
  */
 export function faultOf(event: StoredEvent): 'newer' | 'malformed' | undefined {
   if (event.version > (versionOf(event.type) ?? 0)) return 'newer';
+  if (setsShared(event) && sharedRowOf(event) === undefined) return 'newer';
   return hasRealAddresses(event as AnyEvent) ? undefined : 'malformed';
 }
 

@@ -1,4 +1,6 @@
 /** The folds with which the releases computed the old and new values in their audit exports. `verify` follows them. */
+import { isOlder } from '../../src/vocabulary/version.ts';
+import { sharedRowOf } from '../shared-settings.ts';
 
 /** The fold of version 1.4.0 and the fields of its views. Later folds only add fields, so its exports can still be recomputed. */
 export const FOLD_OF_1_4 = 231_531_901;
@@ -73,3 +75,11 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
 export const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(
   RELEASED_FOLDS.map(([, fold], at) => [fold, new Set(RELEASED_FOLDS.slice(at).flatMap((row) => row[2]))]),
 );
+
+/** Whether the release with this fold only counted the event, because its type or its shared setting came later. */
+export function isUnreadBy(fold: number, event: { readonly type: string; readonly data: object }): boolean {
+  const since = sharedRowOf(event)?.since;
+  return since === undefined
+    ? UNREAD_BY_FOLD.get(fold)?.has(event.type) === true
+    : RELEASED_FOLDS.some(([release, version]) => version === fold && isOlder(release, since));
+}

@@ -169,6 +169,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'peer.ports_announced': (d, entity, name) => `peer ${name(entity)} announced ${settings(d, name)}`,
   'peer.ports_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
   'peer.forward_rules_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
+  'peer.settings_set': (d, entity, name) => `peer ${name(entity)} updated: ${settings(d, name)}`,
   'peer.uplinks_set': (d, entity, name) => `uplinks of peer ${name(entity)} set to ${uplinksText(d)}`,
   'peer.uplinks_announced': (d, entity, name) =>
     `peer ${name(entity)} announced the addresses of its uplinks: ${
@@ -197,6 +198,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `peer ${name(entity)} holds the shared address of site ${name(d.site_id)}`,
   'site.created': (d) => `site ${d.name} created`,
   'site.updated': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
+  'site.settings_set': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
   'site.local_networks_set': (d, entity, name) =>
     `local networks of site ${name(entity)} set to ${d.local_networks.join(', ') || 'none'}`,
   'site.networks_blocked': (d, entity, name) =>
@@ -219,6 +221,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
+  'service.settings_set': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,
   'service.fallbacks_set': (d, entity, name) =>
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
   'service.site_link_set': (d, entity, name) =>
@@ -247,6 +250,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'route.include_local_set': (d, _, name) => `local networks ${inclusion(d, d.include_local, name)}`,
   'route.include_site_set': (d, _, name) =>
     `the entry's client networks ${inclusion(d, d.include_site, name)}`,
+  'route.settings_set': ({ routes, ...d }, _, name) =>
+    `route ${some(routes, name)} of ${name(d.service_id)} updated: ${settings(d, name)}`,
   'route.deleted': (d, entity, name) => `route ${name(entity)} of ${name(d.service_id)} deleted`,
   'credential.created': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,
   'credential.issued': (d, _, name) => `credential ${name(d.client_id)} created with ${d.scopes.join(', ')}`,

@@ -138,8 +138,8 @@ function tellingApart({ before, after }: FieldChange, nameOf: NameOf): NameOf {
 }
 
 function subjectOf({ type, entity, data }: AnyEvent, name: (id: string) => string): string | undefined {
-  if (type === 'service.updated') return `service ${name(entity)}`;
-  if (type === 'site.updated') return `site ${name(entity)}`;
+  if (type === 'service.updated' || type === 'service.settings_set') return `service ${name(entity)}`;
+  if (type === 'site.updated' || type === 'site.settings_set') return `site ${name(entity)}`;
   if (SETS_PEER.includes(type) && !['peer.uplinks_set', 'peer.client_networks_set'].includes(type))
     return `peer ${name(entity)}`;
   return type === 'route.updated' ? `route ${name(entity)} of ${name(data.service_id)}` : undefined;

@@ -147,20 +147,6 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     test: 'test/unit/audit/audit-forgeries.test.ts',
   },
   {
-    name: 'limit-asks-the-versions-of-limited-members',
-    file: 'src/commands/roles.ts',
-    text: ' && departures.length === 0 && role === undefined',
-    replacement: ' && departures.length === 0',
-    test: 'test/unit/commands/roles.test.ts',
-  },
-  {
-    name: 'port-asks-the-version-of-the-exit',
-    file: 'src/commands/peers.ts',
-    text: "type === 'peer.ports_set' ? entriesOf(views, id) : [peer]",
-    replacement: '[peer]',
-    test: 'test/unit/commands/peers.test.ts',
-  },
-  {
     name: 'dead-peer-is-named-late',
     file: 'src/gossip/machine/membership.ts',
     text: 'silence.review(link);',

@@ -112,6 +112,7 @@ const SLOW = [
   'unit/cluster-rules',
   'unit/commands/offices-drawn',
   'unit/compose/colleagues',
+  'unit/compose/new-setting',
   'unit/compose/sites',
   'unit/engines/iptun/aead',
   'unit/engines/iptun/corpus',

@@ -5,6 +5,7 @@ import {
   FIELDS_OF_1_4,
   FOLD_OF_1_4,
   FOLD_OF_1_5,
+  isUnreadBy,
   UNREAD_BY_FOLD,
 } from '../../events/old-formats/folds.ts';
 import type { ChangeReader } from '../../src/audit/format.ts';
@@ -100,7 +101,7 @@ export function createChanges(): Changes {
         written.type === 'peer.forked' ||
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
-      const type = UNREAD_BY_FOLD.get(followed)?.has(written.type) ? 'newer' : written.type;
+      const type = isUnreadBy(followed, written) ? 'newer' : written.type;
       const change = applyChange(fold, { ...written, type } as unknown as StoredEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;

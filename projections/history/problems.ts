@@ -59,7 +59,7 @@ export function* recordedProblems(
   };
 }
 
-/** The same with the ends of the services, by which a command line before 1.10 groups the problems. */
+/** The same with the ends of the services. */
 export function* problemsIn(
   log: PeriodLog,
   nameOf: NameOf,

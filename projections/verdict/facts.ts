@@ -1,7 +1,6 @@
 /**
  * This folder decides what happens to the traffic of a service, for the present and the past. Every command and answer prints that
- * verdict. The facts have three sources: the running agent (src/api/verdicts.ts), a host's log (../history/carriage.ts) and the
- * answer of an older agent (older.ts).
+ * verdict. The facts have two sources: the running agent (src/api/verdicts.ts) and a host's log (../history/carriage.ts).
  */
 import type { Gap } from '../../events/time/gaps.ts';
 import type { Fault } from '../../src/vocabulary/verdict.ts';

@@ -112,7 +112,7 @@ function reportsOf({ accounts }: Evidence, roster: RosterIndex): readonly Report
       ?.has(
         cause === 'exit_down' || cause === 'standby_only' ? `${hub?.service}` : `${hub?.service} ${cause}`,
       ) ?? true;
-  // An older member cannot read a narrowed route or one that names a member, so the ends of the service overrule it.
+  // In the past, a member of an earlier release could not read a narrowed route or one that names a member, so the ends of the service overrule it.
   function isRefuted(host: string, { code, about, since }: Account['conditions'][number]) {
     if (code !== 'service-without-route') return false;
     const ends = roster.endsOf(about?.id ?? null, { from: since ?? null });

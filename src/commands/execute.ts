@@ -2,6 +2,7 @@ import { CATALOGUE } from '../../events/catalogue.ts';
 import type { Actor, AnyEvent, AnyNewEvent } from '../../events/envelope.ts';
 import { isExplanation } from '../../events/explanation.ts';
 import type { Log } from '../../events/log/contract.ts';
+import { oneSettingEach } from '../../events/shared-settings.ts';
 import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
 import type { Views } from '../../projections/views.ts';
@@ -111,21 +112,25 @@ export function createExecutor(deps: {
         networks: deps.networks?.() ?? [],
       };
       const decision = yield* decide(views, context);
-      const { events, result, isAuthorized } = decision;
+      const { result, isAuthorized } = decision;
+      const events = decision.events.flatMap(oneSettingEach);
       function* checkRights(some: readonly AnyNewEvent[]): Work {
         if (views.roles().ends.has(localPeer) && some.some(isShared)) requireBelonging(views, context);
         requireOwnFacts(views, localPeer, some);
         if (site !== undefined && !isAuthorized)
           yield* requiringSiteRights(views, site.id, some, context.now);
+        requireUpgradedMembers(views, some);
       }
       // A caller that edits a version which it has read does not mean to overwrite changes that it has not seen.
       const written =
-        request.isWriteBack || expected ? events : yield* restating(views, localPeer, decision, checkRights);
+        request.isWriteBack || expected
+          ? events
+          : yield* restating(views, localPeer, { ...decision, events }, checkRights);
       if (written.length === 0 && !request.dryRun) return { events: [], result };
       const records = yield* siteRecords(views, localPeer, events);
       const transaction = explained(views, localPeer, written.concat(records), request.reason);
       yield* checkRights(events);
-      requireUpgradedMembers(views, transaction);
+      requireUpgradedMembers(views, records);
       if (events.some(mayGrant))
         yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
       if (request.dryRun) {

@@ -220,11 +220,12 @@ function namedPeerEvents(peer: PeerView, command: UpdatePeerCommand): readonly A
     data: { [field]: peer[field] },
   }));
   const added = ADDED_PEER_SETTINGS.map(({ field, added }) => {
-    const rows = PEER_SETTINGS.filter((row) => row.added?.event === added?.event);
     // The event of the uplinks has both lists.
-    const written = rows.filter((row) => row.field === field || row.kind === 'list');
+    const written = ADDED_PEER_SETTINGS.filter((row) =>
+      added.event === 'peer.uplinks_set' ? row.added.event === added.event : row.field === field,
+    );
     const data = Object.fromEntries(written.map((row) => [row.field, peer[row.field] ?? row.default]));
-    return { field, type: added?.event, data };
+    return { field, type: added.event, data };
   });
   return [...released, ...added]
     .filter(({ field, data }) => command[field] != null && data[field] !== undefined)

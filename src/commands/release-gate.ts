@@ -1,12 +1,13 @@
-/** Holds new event types back until every member reads them. Pure. */
-import type { EventType } from '../../events/catalogue.ts';
+/** Holds new event types and settings back until every member reads them. Pure. */
+import type { AnyNewEvent } from '../../events/envelope.ts';
 import { GATED_VERSION, NEW_EVENT_TYPES } from '../../events/release.ts';
+import { sharedRowOf } from '../../events/shared-settings.ts';
 import type { PeerView, Views } from '../../projections/views.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { isOlder } from '../vocabulary/version.ts';
 
 /** The members whose last announced version is before `version`. */
-export const outdatedMembers = (views: Pick<Views, 'peers'>, version = GATED_VERSION): readonly PeerView[] =>
+export const outdatedMembers = (views: Pick<Views, 'peers'>, version: string): readonly PeerView[] =>
   views.peers
     .list()
     .filter(
@@ -18,15 +19,18 @@ export const versionsText = (members: readonly PeerView[]): string =>
     .map(({ name, agent_version }) => `${name} runs ${agent_version ?? 'an unknown version'}`)
     .join(', ');
 
-export function requireUpgradedMembers(
-  views: Pick<Views, 'peers'>,
-  events: readonly { readonly type: EventType }[],
-): void {
-  const outdated = events.some(({ type }) => NEW_EVENT_TYPES.has(type)) ? outdatedMembers(views) : [];
-  if (outdated.length > 0)
-    throw new ArcticError(
-      'INVALID_REQUEST',
-      `nothing was changed: this change needs v${GATED_VERSION} on every member, but ${versionsText(outdated)}. ` +
-        "Run 'arctic agent upgrade' on those hosts, or remove them from the cluster.",
-    );
+/** The first release that reads an event. Undefined if every member does. */
+const releaseOf = (event: AnyNewEvent): string | undefined =>
+  NEW_EVENT_TYPES.has(event.type) ? GATED_VERSION : sharedRowOf(event)?.since;
+
+export function requireUpgradedMembers(views: Pick<Views, 'peers'>, events: readonly AnyNewEvent[]): void {
+  for (const version of new Set(events.map(releaseOf))) {
+    const outdated = version === undefined ? [] : outdatedMembers(views, version);
+    if (outdated.length > 0)
+      throw new ArcticError(
+        'INVALID_REQUEST',
+        `nothing was changed: this change needs v${version} on every member, but ${versionsText(outdated)}. ` +
+          "Run 'arctic agent upgrade' on those hosts, or remove them from the cluster.",
+      );
+  }
 }

@@ -5,6 +5,7 @@
 
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { LIMITED_EVENTS } from '../../events/roles/standing.ts';
+import { oneSettingEach, sharedRowOf } from '../../events/shared-settings.ts';
 import { hasDeparted } from '../../projections/sites/view.ts';
 import type { Views } from '../../projections/views.ts';
 import type { Work } from '../scheduling/slices.ts';
@@ -36,14 +37,19 @@ export function* restating(
   const terms = views.roles().terms.get(local);
   if (terms !== undefined && views.roles().lastSeqOf(local) - terms.reviewed > MAX_QUOTA_USED) return events;
   const merged = [...events];
-  for (const event of named.filter(({ entity }) => hasOtherWriter(views, local, entity))) {
+  for (const event of named
+    .flatMap(oneSettingEach)
+    .filter(({ entity }) => hasOtherWriter(views, local, entity))) {
     try {
       yield* checkRights([event]);
     } catch (error) {
       if (error instanceof ArcticError) continue;
       throw error;
     }
-    const at = merged.findIndex(({ type, entity }) => type === event.type && entity === event.entity);
+    const at = merged.findIndex(
+      (one) =>
+        one.type === event.type && one.entity === event.entity && sharedRowOf(one) === sharedRowOf(event),
+    );
     const same = merged[at];
     if (same === undefined) merged.push(event);
     else merged[at] = { ...same, data: { ...event.data, ...same.data } } as AnyNewEvent;

@@ -221,14 +221,14 @@ const canonical = (command: ServiceChange): ServiceChange =>
     }),
   );
 
-/** Writes `fields`: the released ones in one event, and each added one in its own. */
+/** Writes `fields`: one event for each type that has some of them. */
 const eventsOf = (
   released: 'service.created' | 'service.updated',
   id: ServiceId,
   settings: Settings,
   fields: ReadonlySet<string>,
 ): readonly AnyNewEvent[] =>
-  [released, ...ADDED_SETTINGS.map(({ added }) => added.event)].flatMap((type) => {
+  [released, ...new Set(ADDED_SETTINGS.map(({ added }) => added.event))].flatMap((type) => {
     const written = fieldsWrittenBy(type).filter((field) => fields.has(field));
     const data = Object.fromEntries(written.map((field) => [field, settings[field]]));
     return written.length === 0 ? [] : [{ type, entity: id, data } as AnyNewEvent];

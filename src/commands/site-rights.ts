@@ -3,6 +3,7 @@
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
+import { sharedRowOf } from '../../events/shared-settings.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
@@ -12,7 +13,7 @@ import { destinationOf, isExcepted, isWithin } from '../vocabulary/net/route-cho
 import { ALL_SITES, type RouteSites } from '../vocabulary/sites.ts';
 import { looksReserved, shapeOf } from '../vocabulary/text/free-name.ts';
 import { limitedRefusal, requireLicense } from './gate.ts';
-import { requiringUnlocked } from './locks.ts';
+import { requiringUnlocked, serviceOf } from './locks.ts';
 import { requirePeer } from './peers.ts';
 import { requiringFairUse } from './site-fair-use.ts';
 import { wayBackEvents } from './site-way-back.ts';
@@ -229,6 +230,13 @@ export function* requiringSiteRights(
       case 'service.chosen_flows_reset':
         requireOwn(event.entity);
         break;
+      case 'service.settings_set':
+      case 'route.settings_set': {
+        requireOwn(serviceOf(event));
+        const row = sharedRowOf(event);
+        if (!row?.forLimited) throw refuse(`may not change the setting ${row?.field}`);
+        break;
+      }
       case 'peer.forward_rules_set':
         if (event.entity !== site) throw refuse('may change only its own forward rules');
         break;

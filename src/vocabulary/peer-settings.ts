@@ -1,5 +1,5 @@
 /** The settings of a peer that an operator changes, each described once. A field is also the key in cluster.yaml. */
-import { type Description, rowsOf, type ValueOf } from './setting.ts';
+import { addedRows, type Description, rowsOf, type ValueOf } from './setting.ts';
 
 const PORT = {
   kind: 'integer',
@@ -83,10 +83,7 @@ const TABLE = {
 export type PeerField = keyof typeof TABLE;
 export type PeerSettings = { readonly [Field in PeerField]?: ValueOf<(typeof TABLE)[Field]> };
 
-export const PEER_SETTINGS = rowsOf<PeerField, unknown>(TABLE);
-export const ADDED_PEER_SETTINGS = PEER_SETTINGS.filter(({ added }) => added);
+export const PEER_SETTINGS = rowsOf<PeerField, unknown>(TABLE, 'peer');
+export const ADDED_PEER_SETTINGS = addedRows(PEER_SETTINGS);
 /** The event types whose data are settings of a peer. */
-export const SETS_PEER = [
-  'peer.updated',
-  ...new Set(PEER_SETTINGS.flatMap(({ added }) => added?.event ?? [])),
-];
+export const SETS_PEER = ['peer.updated', ...new Set(ADDED_PEER_SETTINGS.map(({ added }) => added.event))];

@@ -1,6 +1,6 @@
 /** The settings of a route, each described once. A field is also the key in cluster.yaml. */
 import { PROTOCOLS } from './net/route-choice.ts';
-import { type Description, isDefault, rowsOf, type ValueOf } from './setting.ts';
+import { addedRows, type Description, isDefault, rowsOf, type ValueOf } from './setting.ts';
 
 /** Of a new route whose command gives none. */
 export const DEFAULT_PRIORITY = 100;
@@ -67,14 +67,14 @@ const ADDED = {
   },
 } as const satisfies Record<string, Description & Added>;
 
-type Added = Required<Pick<Description, 'added'>> & { readonly unset: unknown };
+type Added = { readonly unset: unknown };
 type AddedRouteField = keyof typeof ADDED;
 /** `Unset` is null in requests and answers. A view lacks the field instead. */
 export type AddedRouteSettings<Unset = null> = {
   readonly [Field in AddedRouteField]?: ValueOf<(typeof ADDED)[Field]> | Unset;
 };
 
-export const ADDED_ROUTE_SETTINGS = rowsOf<AddedRouteField, Added>(ADDED);
+export const ADDED_ROUTE_SETTINGS = addedRows(rowsOf<AddedRouteField, Added>(ADDED, 'route'));
 export type AddedRow = (typeof ADDED_ROUTE_SETTINGS)[number];
 export const ROUTE_SETTINGS = [...rowsOf<keyof typeof MATCH, unknown>(MATCH), ...ADDED_ROUTE_SETTINGS];
 
@@ -82,7 +82,7 @@ const TYPES = new Set(ADDED_ROUTE_SETTINGS.map(({ added }) => added.event));
 
 export const setsRoutes = <Event extends { readonly type: string }>(
   event: Event,
-): event is Event & { readonly type: (typeof ADDED)[AddedRouteField]['added']['event'] } =>
+): event is Event & { readonly type: `route.${'include_local' | 'include_site' | 'settings'}_set` } =>
   TYPES.has(event.type);
 
 /** The added settings for which `read` gives a value. */

@@ -4,7 +4,7 @@
  */
 import type { Cidr, PeerId } from './brand.ts';
 import { ADDED_ROUTE_SETTINGS } from './route-settings.ts';
-import { type Description as Common, changedIn, type ValueOf } from './setting.ts';
+import { addedRows, type Description as Common, changedIn, rowsOf, type ValueOf } from './setting.ts';
 
 type Description = Common & {
   readonly flag: string;
@@ -13,10 +13,9 @@ type Description = Common & {
   readonly title: string;
   /** Shown in the FLAGS column of `services list` unless the setting has its default. */
   readonly letter?: string;
-  /** A row with `added` is absent from views and answers while it has its default. */
 };
 
-/** By field of the events and the API, in the order of cluster.yaml. */
+/** By field of the events and the API, in the order of cluster.yaml. An added setting is absent from views and answers while it has its default. */
 const TABLE = {
   name: {
     kind: 'name',
@@ -199,11 +198,9 @@ export type ServiceSettings<Peer = PeerId, Address = Cidr> = {
   readonly [Field in Exclude<SettingField, ReleasedField>]?: SettingValue<Field, Peer, Address>;
 };
 
-export const settingOf = (field: SettingField): Setting => ({ ...TABLE[field], field });
-export const SETTINGS = (Object.keys(TABLE) as SettingField[]).map(settingOf);
-export const ADDED_SETTINGS = SETTINGS.flatMap(({ added, ...setting }) =>
-  added ? [{ ...setting, added }] : [],
-);
+export const SETTINGS: readonly Setting[] = rowsOf<SettingField, Description>(TABLE, 'service');
+export const settingOf = (field: SettingField) => SETTINGS.find((row) => row.field === field) as Setting;
+export const ADDED_SETTINGS = addedRows(SETTINGS);
 export const SERVICE_FIELDS = [...RELEASED_FIELDS, ...ADDED_SETTINGS.map(({ field }) => field)];
 
 /** The added settings that differ from their defaults. */

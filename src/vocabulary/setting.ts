@@ -20,7 +20,14 @@ export type Description = Kind & {
   readonly help: string;
   /** In cluster.yaml. */
   readonly required?: true;
-  /** Required for every setting that v1.4.0 lacks. It gets its own event type, and stays out of the digest. */
+  /**
+   * Required in a new row: the first release that knows the setting with all its values. The gate holds the setting back until
+   * every member runs that release. It is written with the event type that the entity's settings share.
+   */
+  readonly since?: string;
+  /** A limited member may change this shared setting of its own services and routes. */
+  readonly forLimited?: true;
+  /** The event type of a setting that v1.4.0 lacks. Such a setting stays out of the digest. `rowsOf` sets it for a row with `since`. */
   readonly added?: { readonly event: string };
 };
 
@@ -29,12 +36,20 @@ export type Row<Field extends string = string> = Description & {
   readonly flag: string;
 };
 
-export const rowsOf = <Field extends string, More>(table: Readonly<Record<Field, Description & More>>) =>
+export const rowsOf = <Field extends string, More>(
+  table: Readonly<Record<Field, Description & More>>,
+  entity?: 'service' | 'route' | 'peer' | 'site',
+) =>
   (Object.keys(table) as Field[]).map((field) => ({
     flag: field.replaceAll('_', '-'),
+    ...(table[field].since && { added: { event: `${entity}.settings_set` } }),
     ...table[field],
     field,
   }));
+
+/** The rows that are not in the event which creates their entity. */
+export const addedRows = <One extends Description>(rows: readonly One[]) =>
+  rows.filter((row): row is One & Required<Pick<Description, 'added'>> => row.added !== undefined);
 
 /** `Peer` and `Address` are branded inside the agent, and plain text in requests and files. */
 export type ValueOf<One extends Kind, Peer = string, Address = string> = {

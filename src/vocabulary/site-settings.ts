@@ -1,5 +1,5 @@
 /** The settings of a site, each described once. A field is also the key in cluster.yaml. */
-import { type Description, rowsOf, type ValueOf } from './setting.ts';
+import { addedRows, type Description, rowsOf, type ValueOf } from './setting.ts';
 
 /** These are in the events of 1.10, and the gateways and networks are stored with the peers. */
 const RELEASED = {
@@ -23,7 +23,7 @@ const RELEASED = {
   },
 } as const satisfies Record<string, Description>;
 
-/** Each has an event type of its own, and is absent from views and answers while it has its default. */
+/** Each is absent from views and answers while it has its default. */
 const ADDED = {
   local_networks: {
     kind: 'networks',
@@ -35,11 +35,11 @@ const ADDED = {
   },
 } as const satisfies Record<string, Description & Added>;
 
-type Added = Required<Pick<Description, 'added' | 'title'>>;
+type Added = Required<Pick<Description, 'title'>>;
 type AddedField = keyof typeof ADDED;
 export type AddedSiteSettings = { readonly [Field in AddedField]?: ValueOf<(typeof ADDED)[Field]> };
 
-export const ADDED_SITE_SETTINGS = rowsOf<AddedField, Added>(ADDED);
+export const ADDED_SITE_SETTINGS = addedRows(rowsOf<AddedField, Added>(ADDED, 'site'));
 export const SITE_SETTINGS = [...rowsOf<keyof typeof RELEASED, unknown>(RELEASED), ...ADDED_SITE_SETTINGS];
 export type SiteField = (typeof SITE_SETTINGS)[number]['field'];
 

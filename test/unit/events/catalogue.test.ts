@@ -2,6 +2,7 @@ import t from 'tap';
 import { CATALOGUE, type EventType } from '../../../events/catalogue.ts';
 import type { AnyEvent } from '../../../events/envelope.ts';
 import { dataFaults, envelopeFaults, MAX_DATA_BYTES, streamOf } from '../../../events/schema-check.ts';
+import { oneSettingEach, setsShared } from '../../../events/shared-settings.ts';
 import { describeEvent } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { exactly } from '../../patterns.ts';
@@ -53,7 +54,10 @@ t.test('date-time is enforced', async (t) => {
 
 t.test('every schema closes its objects, so that a misspelt field is not lost in silence', async (t) => {
   for (const type of Object.keys(CATALOGUE) as EventType[]) {
-    t.ok(dataFaults(type, 1, { no_such_field: 1 }).length > 0, type);
+    // A member stores the shared settings of a later release, so only the writer refuses an unknown one.
+    if (setsShared({ type }))
+      t.throws(() => oneSettingEach({ type, data: { no_such_field: 1 } }), /is invalid/);
+    else t.ok(dataFaults(type, 1, { no_such_field: 1 }).length > 0, type);
   }
 });
 
