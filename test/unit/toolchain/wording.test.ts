@@ -65,12 +65,16 @@ t.test('errors, API descriptions, verdicts and the console use no retired word',
     ...['src/api', 'src/commands', 'src/console', 'events/catalogue', 'projections/verdict'].flatMap(
       sourcesIn,
     ),
-    ...['errors', 'features', 'peer-settings', 'route-settings', 'service-settings'].map(
-      (name) => `events/${name}.ts`,
-    ),
-    ...['time/period', 'text/effect-text', 'text/throughput', 'reasons/path'].map(
-      (name) => `events/${name}.ts`,
-    ),
+    ...[
+      'errors',
+      'peer-settings',
+      'route-settings',
+      'service-settings',
+      'time/period',
+      'text/effect-text',
+      'reasons/path',
+    ].map((name) => `src/vocabulary/${name}.ts`),
+    ...['text/throughput'].map((name) => `events/${name}.ts`),
   ];
   const phrases = files.flatMap((file) => phrasesIn(read(file)));
   t.ok(phrases.length > 500);
