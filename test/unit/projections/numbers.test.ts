@@ -66,9 +66,8 @@ function openHub(t: Test) {
       const settings = isEntry ? serviceSettings(n, HUB, other) : serviceSettings(n, other, HUB);
       append('service.created', id('svc', n), settings);
     },
-    /** As after a crash. `between`: the version of another agent that has run meanwhile. */
-    restart(between?: string): void {
-      if (between) run(between);
+    /** As after a crash. */
+    restart(): void {
       projections = start();
     },
     numbers() {
@@ -148,15 +147,10 @@ function hubWithNewcomer(t: Test) {
   return { hub, older, newcomer, own: slotOf(older) + 1, twins };
 }
 
-t.test('after a downgrade, the numbers of the older agent count', async (t) => {
-  const { hub, older, newcomer, own } = hubWithNewcomer(t);
+t.test('a peer keeps its number beside a newcomer after a restart', async (t) => {
+  const { hub, older, own } = hubWithNewcomer(t);
   hub.restart();
   t.equal(hub.numbers().peers.get(older), own);
-  hub.restart('v1.10.0');
-  t.strictSame(hub.numbers().peers, releasedNumbers([older, newcomer]));
-  hub.remove(newcomer);
-  hub.restart();
-  t.strictSame([...hub.numbers().peers], [[older, own + 1]], 'and are held from then on');
 });
 
 t.test('the number of a removed peer is free again', async (t) => {

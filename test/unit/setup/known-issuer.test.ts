@@ -20,8 +20,7 @@ async function join(address: string, fault: string | null = null, key = KEY): Pr
   const client = {
     list: async () => [HUB],
     get: async () => ({ peers: [HUB] }),
-    post: async (path, given) => send(path, given) && HUB,
-    call: async (_, path, given) => send(path, given) && { status: 200, body: { peer: HUB, fault } },
+    post: async (path, given) => send(path, given) && (path.endsWith('/hint') ? { peer: HUB, fault } : HUB),
   };
   const work = { context: { clock: systemClock, terminal: { status() {} } }, did() {} };
   await joinCluster(work, client, { address, secret: createInvitationSecret(key, systemRandom) });
