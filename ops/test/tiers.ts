@@ -197,6 +197,7 @@ const RELEASE = [
 const ALONE = [
   'e2e/cluster/every-step.long',
   'e2e/cluster/found.long',
+  'e2e/cluster/layouts.long',
   'e2e/cluster/seeds',
   'e2e/history/why-slow.long',
   'e2e/membership/convergence-crowd.long',

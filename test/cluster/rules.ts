@@ -36,7 +36,10 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   const had = (...kinds: string[]) =>
     effects.some(({ name }) => kinds.some((kind) => name === `${kind} ${site}`));
   const seesAll = ({ entry, exits }: Service) =>
-    site === entry || exits.length === 1 || plan.layout !== undefined;
+    plan.layout === undefined
+      ? site === entry || exits.length === 1
+      : // Only a simulation knows which of a layout's services has carried the bytes.
+        life.witness(workloadOf(plan, service)).bytesAt !== undefined;
   // The tunnel counts an intruder's packet before the kernel refuses it.
   const isIntruded = effects.some(({ name }) => name.startsWith('intruded'));
   const claimed = isIntruded ? [13, 2].flatMap((host) => addressesAt(plan, HUB, host)) : [];

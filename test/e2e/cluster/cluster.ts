@@ -2,9 +2,10 @@
 import { cpSync, rmSync } from 'node:fs';
 import type { Test } from 'tap';
 import { cutLines, findLine } from '../../../ops/lab/uplinks.ts';
-import type { Acts, Cluster, End, Line, Site } from '../../cluster/contract.ts';
+import type { Acts, Cluster, End, Line, Plan, Site } from '../../cluster/contract.ts';
+import { SECOND_PATH } from '../../cluster/manual.ts';
 import { linesOf, servicesOf } from '../../cluster/plan.ts';
-import { inForce, run, type World } from '../../cluster/world.ts';
+import { call, inForce, retried, run, type World } from '../../cluster/world.ts';
 import { type Copy, copyState } from './copies.ts';
 import { startWitness } from './witness.ts';
 import { createWizardHosts, type WizardHosts } from './wizard.ts';
@@ -27,6 +28,9 @@ export async function addTable(
 
 function actsOf(hosts: WizardHosts): Partial<Acts> {
   const { lab, plan, agentAt, start, replace } = hosts;
+  /** The provider's interfaces to a site, as a set of nftables. */
+  const devicesOf = (site: Site) =>
+    `{ ${linesOf(plan, site).map((line) => findLine(lab, line).provider.name)} }`;
   const cut = new Set<Line>();
   let applied = Promise.resolve();
   function applyCuts(): Promise<void> {
@@ -52,14 +56,18 @@ function actsOf(hosts: WizardHosts): Partial<Acts> {
         return applyCuts();
       };
     },
+    part(a, b) {
+      const [here, there] = [a, b].map(devicesOf);
+      const drops = `iifname ${here} oifname ${there} drop; iifname ${there} oifname ${here} drop`;
+      return addTable(hosts, 'core', `parted_${a}_${b}`, `type filter hook forward priority -10; ${drops}`);
+    },
     closePorts(site, { udp, carrier }) {
-      const devices = `{ ${linesOf(plan, site).map((line) => findLine(lab, line).provider.name)} }`;
       const rules = [
         ...(udp ? ['meta l4proto udp'] : []),
         ...(carrier ? ['meta l4proto { tcp, udp } th dport 61000'] : []),
       ];
       const drops = ['iifname', 'oifname'].flatMap((end) =>
-        rules.map((rule) => `${end} ${devices} ${rule} drop`),
+        rules.map((rule) => `${end} ${devicesOf(site)} ${rule} drop`),
       );
       return addTable(
         hosts,
@@ -101,9 +109,24 @@ function actsOf(hosts: WizardHosts): Partial<Acts> {
   };
 }
 
-export async function createRealCluster(t: Test, program: readonly string[]): Promise<RealCluster> {
-  const hosts = await createWizardHosts(t, program);
+/** A new link is tried through the hub at first. Calls that began there would change their path before the schedule does. */
+async function onFirstExits(hosts: WizardHosts): Promise<void> {
+  await hosts.sleep(SECOND_PATH.returns);
+  for (const { name, entry, exits } of servicesOf(hosts.plan))
+    await retried(hosts, `${name} uses its first exit`, async () => {
+      const { verdict } = await call(hosts, entry, 'GET', `/v1/services/${hosts.ids[name]}`);
+      return verdict.exits?.tcp === hosts.peers[exits[0]] && verdict.exits.fallback === null;
+    });
+}
+
+export async function createRealCluster(
+  t: Test,
+  program: readonly string[],
+  plan: Plan,
+): Promise<RealCluster> {
+  const hosts = await createWizardHosts(t, program, plan);
   // Traffic that began before the rules would stay direct.
   for (const { name } of servicesOf(hosts.plan)) await inForce(hosts, name);
+  if (plan.layout) await onFirstExits(hosts);
   return { ...hosts, acts: actsOf(hosts), witnessed: await startWitness(hosts.lab, hosts.plan) };
 }

@@ -1,5 +1,5 @@
 /**
- * Plays schedules on the wizard's cluster. A life leaves its record in `.lab/cluster-NAME`, and a failed one the hosts' logs too.
+ * Plays schedules on real hosts. A life leaves its record in `.lab/cluster-NAME`, and a failed one the hosts' logs too.
  *
  *   CLUSTER_SCHEDULES=a,b   plays other schedules of fixtures/schedules
  *   CLUSTER_ONLY=cut|kill   draws only the steps with these words
@@ -29,9 +29,9 @@ const { CLUSTER_SCHEDULES, CLUSTER_ONLY = '.', CLUSTER_STEPS } = process.env;
 export const stored = (names: readonly string[]): Named[] =>
   (CLUSTER_SCHEDULES?.split(',') ?? names).map((name) => [name, storedSchedule(name)]);
 
-export function drawn(seed: number): Named {
-  const steps = Object.fromEntries(Object.entries(REAL_STEPS).filter(([name]) => name.match(CLUSTER_ONLY)));
-  return [String(seed), drawSchedule(seed, DRAWN_STEPS, WIZARD_PLAN, steps)];
+export function drawn(seed: number, plan = WIZARD_PLAN, all = REAL_STEPS): Named {
+  const steps = Object.fromEntries(Object.entries(all).filter(([name]) => name.match(CLUSTER_ONLY)));
+  return [String(seed), drawSchedule(seed, DRAWN_STEPS, plan, steps)];
 }
 
 function narrowed(all: readonly Named[]): Named[] {
@@ -41,14 +41,14 @@ function narrowed(all: readonly Named[]): Named[] {
   });
 }
 
-export function testSchedules(t: Test, all: readonly Named[]): void {
+export function testSchedules(t: Test, all: readonly Named[], plan = WIZARD_PLAN, steps = REAL_STEPS): void {
   for (const [name, schedule] of narrowed(all))
     t.test(`schedule ${name}`, { timeout: 1_200_000 }, async (t) => {
       const kept = join(ROOT, '.lab', `cluster-${name}`);
       rmSync(kept, { recursive: true, force: true });
       mkdirSync(kept, { recursive: true });
       writeFileSync(join(kept, 'schedule.json'), JSON.stringify(schedule));
-      const cluster = await createRealCluster(t, arcticCommand());
+      const cluster = await createRealCluster(t, arcticCommand(), plan);
       const { copies, lab } = cluster;
       let course: readonly string[] = [];
       function onRecord(life: Life): void {
@@ -58,7 +58,7 @@ export function testSchedules(t: Test, all: readonly Named[]): void {
       const pace = { askMs: 700, doctorMs: 15_000, moments: 4 };
       const breaches = await live(cluster, schedule, {
         ...pace,
-        steps: REAL_STEPS,
+        steps,
         directory: lab.directory,
         copies,
         onRecord,

@@ -5,11 +5,12 @@
   waits|waited NUMBER   a carried connection has waited for its bytes since then, and no longer does
   reset KIND            a carried connection was reset
   bytes LEAST MOST      the payload since the last such note: carried and delivered, and sent
-  wrong TEXT                      bytes that nobody sent, or a close that claims a whole stream
+  wrong TEXT                      bytes that nobody sent, a changed address or port, or a close that claims a whole stream
 
 Every payload begins with the mark that capture.py looks for. A server tells each client the address that it sees.
+A call has fixed ports at both ends, as RTP has. Only behind a masquerading exit does the server send to the port that it sees.
 """
-import asyncio, collections, hashlib, itertools, json, random, socket, struct, sys, time
+import asyncio, collections, hashlib, itertools, json, random, signal, socket, struct, sys, time
 
 PLAN = json.loads(sys.argv[1])
 CALLS = 4
@@ -53,6 +54,10 @@ def way(port, seen):
     if seen not in kept['clients']:
         note(port, 'wrong', 'client', seen)
     return kept['exit']
+
+
+def caller_port(port, number):
+    return port + 1000 * (number + 1)
 
 
 def abort(writer):
@@ -107,8 +112,16 @@ async def serve(address, port):
             abort(writer)
 
     # As in a real call, the server speaks by its own clock. Either end's packet may then be the first that conntrack sees.
-    callers = {}
-    send = datagrams(address, port, port, lambda text, peer, _: callers.update({text: (peer, time.monotonic())}))
+    callers, seen_ports = {}, {}
+
+    def receive(text, peer, _):
+        if text and str(port) in PLAN['kept']:
+            agreed = caller_port(port, int(text))
+            if peer[1] not in (agreed, seen_ports.get(text)):
+                note(port, 'wrong', 'port', peer[1], 'of the call from port', agreed)
+            seen_ports[text], peer = peer[1], (peer[0], agreed)
+        callers[text] = peer, time.monotonic()
+    send = datagrams(address, port, port, receive)
     async with await asyncio.start_server(echo, address, port):
         async for _ in ticks(0.093):
             for peer, heard in callers.values():
@@ -127,7 +140,7 @@ async def calls(port, sources, servers):
             least[port] += size * (heard[number] != 'direct')
             if peer[:2] != (servers[family], port):
                 note(port, 'wrong', 'sender', *peer[:2])
-        send = datagrams(sources[family], 0, port, receive)
+        send = datagrams(sources[family], caller_port(port, number), port, receive)
         async for _ in ticks(0.1):
             send(number, (servers[family], port))
 
@@ -228,7 +241,14 @@ async def streams(*arguments):
 
 
 async def main():
-    jobs = [count_bytes()] + [serve(address, one['port']) for one in PLAN['servers'] for address in one['to']]
+    jobs = [count_bytes()]
+    jobs += [asyncio.create_task(serve(address, one['port'])) for one in PLAN['servers'] for address in one['to']]
+    # The clients wait for the servers of all sites. The ICMP error of a closed port would count as a client's traffic.
+    go = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, go.set)
+    await asyncio.sleep(0)
+    print('ready', flush=True)
+    await go.wait()
     for one in PLAN['clients']:
         port, sources, servers = one['port'], one['from'], one['to']
         jobs += [

@@ -71,7 +71,7 @@ export async function startWitness(lab: Lab, plan: Plan): Promise<(workload: Wor
   );
   const kept = Object.fromEntries(
     workloads
-      .filter(({ name }) => KEEPING.includes(name))
+      .filter(({ name }) => plan.vlans !== undefined || KEEPING.includes(name))
       .map(({ port, from, servers }) => [port, { clients: from, exit: servers[0] }]),
   );
   const run = (site: string) => {
@@ -82,7 +82,10 @@ export async function startWitness(lab: Lab, plan: Plan): Promise<(workload: Wor
       JSON.stringify({ exits, kept, clients, servers }),
     ]);
   };
-  const sources = [capture, ...sites.map(run)].map((program) => ({ program, read: 0 }));
+  const programs = sites.map(run);
+  await eventually('the servers start', async () => programs.every((one) => one.output().includes('ready')));
+  for (const program of programs) program.kill('SIGUSR1');
+  const sources = [capture, ...programs].map((program) => ({ program, read: 0 }));
   const byPort = new Map(workloads.map(({ port }) => [String(port), [] as Note[]]));
   return ({ port }) => {
     for (const source of sources) {
