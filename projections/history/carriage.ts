@@ -1,10 +1,10 @@
 /** The facts about the services that enter at one host, as a fold of its own log. Pure. */
 
 import type { AnyEvent } from '../../events/envelope.ts';
+import { readFailedServices } from '../../events/old-formats/reasons.ts';
 import type { Claim } from '../../events/roles/claims.ts';
 import type { Gap } from '../../events/time/gaps.ts';
 import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
-import { readFailedServices } from '../../src/vocabulary/reasons/older.ts';
 import { exitsOf, namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
 import { membershipFacts, type PlaneFacts, rejectingServices, type ServiceFacts } from '../verdict/facts.ts';

@@ -1,5 +1,5 @@
 /**
- * The only reader of Arctic's own sentences. Agents up to 1.7 answer without codes, and released event types store only a text.
+ * Reads Arctic's own sentences in refusals that have no code, such as those of agents up to 1.7.
  * The patterns quote those releases, so they never change when a text is reworded.
  */
 import { isPeerReasonCode, type PeerReason, type PeerReasonCode } from './peer.ts';
@@ -51,13 +51,6 @@ export const readPeerReason = (text: string, code?: unknown): PeerReason => ({
 /** The `error` of a refused handshake. */
 export const readRefusal = (error: string, code?: unknown): PeerReason =>
   readPeerReason(error.replace(/^handshake failed: /, ''), code);
-
-/** The `reason` of `reconcile.failed`, by the id of each service. Undefined if the whole pass failed. */
-export function readFailedServices(text: string): ReadonlyMap<string, string> | undefined {
-  if (!text.startsWith('svc_')) return undefined;
-  const parts = text.matchAll(/(svc_\w{26}): (.*?)(?=; svc_\w{26}: |$)/gs);
-  return new Map([...parts].map(([, id = '', reason = '']) => [id, reason]));
-}
 
 /** The message of a 404 from an agent that lacks the operation. A missing resource has the same status and code. */
 export const isUnknownOperation = (message: string): boolean => /^there is no [A-Z]+ \//.test(message);
