@@ -4,7 +4,7 @@ import { runsAlone, tierOf } from './tiers.ts';
 import { parseName } from './variants.ts';
 
 /** By tier. Larger batches save little more, and leave a core idle at the end of a run. */
-const BATCH_FILES = { quick: 16, slow: 4, release: 1, long: 1 };
+const BATCH_FILES = { quick: 16, slow: 4, long: 1 };
 /** So many files share the boot of a kernel, or a build with sanitizers. */
 const FILES_OF_A_SYSTEM = 6;
 

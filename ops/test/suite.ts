@@ -53,7 +53,7 @@ export function soakSuite(sources: Sources): string[] {
       .loadedBy([file])
       .some((one) => one.startsWith('test/') && /ARCTIC_LONG/.test(sources.codeOf(one)));
   return [
-    ...files.filter((file) => ['release', 'long'].includes(tierOf(file))),
+    ...files.filter((file) => tierOf(file) === 'long'),
     ...files.filter(grows).map((file) => resultName(file, AT_FULL_SIZE)),
     ...SYSTEMS.flatMap((system) => files.filter(system.suits).map((file) => resultName(file, system))),
   ];

@@ -1,8 +1,8 @@
 /**
- * `npm test` runs the quick files, and `.ci/run` adds the slow ones. The release gate adds its own tier, and the long files of
- * gate-list.ts. The soak runs all long files.
+ * `npm test` runs the quick files, and `.ci/run` adds the slow ones. The soak runs the long files, and the release gate those
+ * of gate-list.ts.
  */
-export type Tier = 'quick' | 'slow' | 'release' | 'long';
+export type Tier = 'quick' | 'slow' | 'long';
 
 /** The main job on real agents. Every other end-to-end test is slow. */
 const QUICK_END_TO_END = [
@@ -148,8 +148,8 @@ const SLOW = [
   'unit/toolchain/checks',
 ];
 
-/** These wait for a release, because `.ci/run` has a cheaper test of their subject. */
-const RELEASE = [
+/** These count as long files, because `.ci/run` has a cheaper test of their subject. */
+const SOAKED = [
   'e2e/agent/crash',
   'e2e/firewalls/advice',
   'e2e/firewalls/invented',
@@ -205,14 +205,14 @@ const ALONE = [
 
 const pathOf = (name: string): string => `test/${name}.test.ts`;
 
-export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...RELEASE, ...ALONE].map(pathOf);
+export const LISTED_FILES = [...QUICK_END_TO_END, ...SLOW, ...SOAKED, ...ALONE].map(pathOf);
 
 export const runsAlone = (file: string): boolean => ALONE.map(pathOf).includes(file);
 
 /** `file`: a path from the root. */
 export function tierOf(file: string): Tier {
   if (/^test\/(fault|fuzz)\/|\.long\.test\.ts$/.test(file)) return 'long';
-  if (RELEASE.map(pathOf).includes(file)) return 'release';
+  if (SOAKED.map(pathOf).includes(file)) return 'long';
   if (file.startsWith('test/e2e/')) return QUICK_END_TO_END.map(pathOf).includes(file) ? 'quick' : 'slow';
   return SLOW.map(pathOf).includes(file) ? 'slow' : 'quick';
 }
