@@ -52,7 +52,9 @@ export function* restating(
     );
     const same = merged[at];
     if (same === undefined) merged.push(event);
-    else merged[at] = { ...same, data: { ...event.data, ...same.data } } as AnyNewEvent;
+    // Spreading two unions of all event types would take the type checker a minute.
+    else
+      merged[at] = Object.assign({}, same, { data: { ...(event.data as object), ...(same.data as object) } });
   }
   return merged;
 }
