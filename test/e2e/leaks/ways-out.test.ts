@@ -5,6 +5,7 @@ import t from 'tap';
 import { ROOT } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { raised } from '../scenes/answers.ts';
+import { applied } from '../scenes/barrier.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { DISTURBANCES, loseLan } from './disturbances.ts';
 import { createSite } from './site.ts';
@@ -96,6 +97,8 @@ t.test('the exit loses the way to an inner router', async (t) => {
   await site.sh('server', 'ip address add 10.20.0.2/32 dev lo');
   await site.sh('exit', 'ip route add 10.20.0.0/16 via 10.91.3.2');
   await guards('router_ipv4_16');
+  // A flow that begins before the entry has the route goes directly.
+  await applied(site.members);
   const server = site.lab.spawn('server', ['python3', '-S', TRAFFIC, 'serve', '10.20.0.2']);
   const client = site.lab.spawn('client', ['python3', '-S', TRAFFIC, 'ask', '10.91.1.2,10.20.0.2']);
   const answers = (from = client.output().length) =>

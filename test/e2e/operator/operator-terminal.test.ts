@@ -42,7 +42,9 @@ async function slowAgent(t: Test, delayMs: () => number): Promise<{ url: string;
       ? { access_token: TOKEN, token_type: 'Bearer', expires_in: 3600 }
       : request.method === 'GET'
         ? { peers: [peer], next_cursor: null }
-        : { deleted: peer.id, revoked_credentials: [], kept_credential: null };
+        : request.url?.startsWith('/v1/dry-run/')
+          ? { count: 1, effect: { complete: true, counts: {}, changes: [], unknown_networks: [] } }
+          : { deleted: peer.id, revoked_credentials: [], kept_credential: null };
     setTimeout(() => {
       answer.setHeader('content-type', 'application/json');
       answer.end(JSON.stringify(body));
