@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { UNKNOWN_FIELD } from '../../src/vocabulary/errors.ts';
-import { isUnknownOperation } from '../../src/vocabulary/reasons/older.ts';
 import type { Step } from '../../src/vocabulary/remedy.ts';
 import { Unreachable } from '../client/exchange.ts';
 import { readAgentSettings } from '../config/agent-settings.ts';
@@ -27,6 +26,9 @@ export const fitToAsker = (steps: readonly Step[], { tokenFile, farHost }: Asker
       ? { ...one, command: `${one.command} --recovery-token-file ${shellWord(tokenFile)}` }
       : one;
   });
+
+/** The message of a 404 from an agent that lacks the operation. A missing resource has the same status and code. */
+const isUnknownOperation = (message: string): boolean => /^there is no [A-Z]+ \//.test(message);
 
 const isNotUnderstood = ({ message, details }: Failure): boolean =>
   isUnknownOperation(message) || details.some((one) => one.message === UNKNOWN_FIELD);

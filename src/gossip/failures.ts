@@ -1,6 +1,5 @@
 import { MIN_PEER_VERSION } from '../../events/release.ts';
 import type { ArcticError, ErrorCode, ErrorDetail } from '../vocabulary/errors.ts';
-import { readRefusal } from '../vocabulary/reasons/older.ts';
 import {
   HandshakeError,
   handshakeText,
@@ -111,16 +110,14 @@ export function remoteFailure(status: number, body: unknown): HandshakeFailure {
   const field = (name: string): unknown =>
     typeof body === 'object' && body !== null ? Reflect.get(body, name) : undefined;
   const text = field('error');
-  const reason =
-    typeof text === 'string' && PRINTABLE.test(text) ? readRefusal(text, field('reason')) : undefined;
-  const known = Object.values(FAILURES).find((failure) => failure.reason.code === reason?.code);
+  const known = Object.values(FAILURES).find(({ reason }) => reason.code === field('reason'));
   if (known === FAILURES.alreadyMember) return FAILURES.unavailable;
   if (known === FAILURES.removed) return FAILURES.removedThere;
   if (known !== undefined) return known;
   if (field('code') === 'NOT_BOOTSTRAPPED') return FAILURES.remoteNotBootstrapped;
   if (status === 429) return FAILURES.busy;
   if (status >= 500 || status === 408) return FAILURES.unavailable;
-  return reason === undefined
-    ? transportFailure('not_arctic')
-    : failed('HANDSHAKE_FAILED', otherReason(reason.text));
+  return typeof text === 'string' && PRINTABLE.test(text)
+    ? failed('HANDSHAKE_FAILED', otherReason(text.replace(/^handshake failed: /, '')))
+    : transportFailure('not_arctic');
 }

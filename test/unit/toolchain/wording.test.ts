@@ -23,7 +23,7 @@ const phrasesIn = (source: string): string[] =>
     .map(([, ...groups]) => (groups.find(Boolean) ?? '').replaceAll(/\$\{[^}]*\}?/g, '_').trim())
     .filter((text) => /\w \w/.test(text));
 
-/** Condition codes never change, and neither does a reason that older releases parse (src/vocabulary/reasons/older.ts). */
+/** Condition codes never change, and neither does a reason that released events store. */
 const RELEASED = /\bservice-dials-|\bit does not answer\b/g;
 
 const withRetiredWords = (texts: readonly string[]): string[] =>
