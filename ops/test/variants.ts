@@ -52,7 +52,7 @@ export const withVariable = (name: string, value: string): Variant => ({
   variables: { [name]: value },
 });
 
-/** More hosts, hours and cases, and every older release. */
+/** More hosts, hours and cases. */
 export const AT_FULL_SIZE = withVariable('ARCTIC_LONG', '1');
 
 export const resultName = (file: string, { label }: Variant): string => `${file} ${label}`;

@@ -1,4 +1,4 @@
-/** The only full member of branches behind NAT goes back in time. One branch runs 1.7.0, and nobody touches a branch. */
+/** The only full member of branches behind NAT goes back in time. One branch runs the last release, and nobody touches a branch. */
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
@@ -86,7 +86,7 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
   await everywhere('main');
 
   await t.test(
-    'returns from a backup that is older than every branch, through the one of 1.7.0',
+    'returns from a backup that is older than every branch, through the one of the last release',
     async (t) => {
       await setLine('shop', 'down');
       await replaceDisk();

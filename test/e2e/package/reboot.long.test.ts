@@ -1,6 +1,6 @@
 /**
  * A branch's gateway reboots with Debian's firewall units and each network manager, while the provider captures its line. A client
- * and a program on the gateway send all the time. REBOOT_RELEASE=1.10.0 tries a release, and MANAGERS=dhcpcd chooses among them.
+ * and a program on the gateway send all the time. REBOOT_RELEASE=1.11.0 tries a release, and MANAGERS=dhcpcd chooses among them.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
