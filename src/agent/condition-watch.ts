@@ -5,13 +5,14 @@ import type { Finding } from '../health/contract.ts';
 import { evaluate } from '../health/evaluate.ts';
 import type { Facts } from '../health/facts.ts';
 import { recurring } from '../scheduling/recurring.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { createConditionRecord } from './condition-record.ts';
 
 /** Deviations are looked at so often. Their facts cost nothing while there are none. */
 const LOOK_MS = 1_000;
-/** The pause between two evaluations of the whole table: 200 times the cost of the last one, within these limits. */
-const PAUSE = { factor: 200, leastMs: 1_500, mostMs: 15_000 };
+/** The pause between two evaluations of the whole table keeps them to this share of the time, within these limits. */
+const PAUSE = { share: 1 / 200, leastMs: 1_500, mostMs: 15_000 };
 /** The pause once neither the log nor the findings have changed for `afterMs`. */
 const REST = { pauseMs: 5_000, afterMs: 30_000 };
 
@@ -40,6 +41,7 @@ export function createConditionWatch({
   const history = createConditionRecord(host, clock);
   let standing: readonly Finding[] = [];
   let [due, dueIfIdle, dueIfWoken] = [0, 0, 0];
+  const share = createTimeShare(PAUSE.share, PAUSE.mostMs);
   let seen = { state: '', since: 0 };
 
   function attempt(work: () => void): void {
@@ -60,9 +62,9 @@ export function createConditionWatch({
     const isSteady = begun - seen.since >= REST.afterMs;
     const least = isSteady ? REST.pauseMs : PAUSE.leastMs;
     dueIfIdle = isSteady ? begun + PAUSE.mostMs : 0;
-    const pause = (clock.monotonic() - begun) * PAUSE.factor;
-    due = begun + Math.min(PAUSE.mostMs, Math.max(least, pause));
-    dueIfWoken = begun + Math.min(PAUSE.mostMs, Math.max(PAUSE.leastMs, pause));
+    share.spend(begun, clock.monotonic() - begun);
+    due = Math.max(begun + least, share.restUntil());
+    dueIfWoken = Math.max(begun + PAUSE.leastMs, share.restUntil());
   }
 
   function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {

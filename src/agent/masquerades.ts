@@ -12,6 +12,7 @@ import type { HostPicture } from '../host/picture.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
 import { ownSources } from '../rules/tunnel/kept-plan.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Cidr } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { familyOf } from '../vocabulary/net/cidr.ts';
@@ -27,8 +28,8 @@ export interface MasqueradeDeps {
 }
 
 const SETTLE_MS = 250;
-/** After a read the next one waits this many times as long, because Kubernetes changes its rules all the time. */
-const REST_FACTOR = 50;
+/** Reads take at most this share of the time, because Kubernetes changes its rules all the time. */
+const READ_SHARE = 1 / 50;
 const MAX_REST_MS = 60_000;
 /** A new bridge gets its rules and its first container within this time, so the reads go on. iptables-legacy gives no notice. */
 const NEW_BRIDGE_MS = 3_000;
@@ -107,14 +108,14 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
   const scopeNow = memoLast(scopeOf);
   let scope: Scope;
   let host: Addresses = { addresses: [], uplinks: [] };
-  let restsUntil = 0;
+  const share = createTimeShare(READ_SHARE, MAX_REST_MS);
   let hurriesUntil = 0;
 
   async function read(): Promise<void> {
     const begun = clock.monotonic();
     try {
       masquerades.set(await findMasquerades(deps, scope, host));
-      restsUntil = begun + Math.min(MAX_REST_MS, REST_FACTOR * (clock.monotonic() - begun));
+      share.spend(begun, clock.monotonic() - begun);
       if (clock.monotonic() < hurriesUntil) readAfter(SETTLE_MS);
     } catch (error) {
       logger.warn({ err: error }, 'could not find the networks that this host masquerades');
@@ -132,7 +133,7 @@ export function createMasqueradeWatch(deps: MasqueradeDeps) {
 
   function refresh(): void {
     const now = clock.monotonic();
-    readAfter(now < hurriesUntil ? SETTLE_MS : Math.max(SETTLE_MS, restsUntil - now));
+    readAfter(now < hurriesUntil ? SETTLE_MS : Math.max(SETTLE_MS, share.restUntil() - now));
   }
 
   function hurry(): void {

@@ -6,6 +6,7 @@ import { queuedTraffic } from '../host/firewall/queues.ts';
 import { createFirewallReader } from '../host/firewall/reader.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { recurring } from '../scheduling/recurring.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 
 export interface QueueWatchDeps {
@@ -18,8 +19,8 @@ export interface QueueWatchDeps {
 const POLL_MS = 1_000;
 /** iptables-legacy gives no notice of a changed rule. */
 const REREAD_MS = 10_000;
-/** After a read of the rules the next one waits this many times as long, because Kubernetes changes its rules all the time. */
-const REST_FACTOR = 20;
+/** Reads of the rules take at most this share of the time, because Kubernetes changes its rules all the time. */
+const READ_SHARE = 1 / 20;
 
 export function createQueueWatch({ kernel, clock, ownQueues, logger }: QueueWatchDeps) {
   const queued = observed<Queued>(undefined);
@@ -28,17 +29,17 @@ export function createQueueWatch({ kernel, clock, ownQueues, logger }: QueueWatc
   let looking: Promise<void> | undefined;
   let lastServed = '';
   let staleAt = 0;
-  let restsUntil = 0;
+  const share = createTimeShare(READ_SHARE);
 
   async function look(): Promise<void> {
     const begun = clock.monotonic();
     const own = ownQueues();
     const served = (kernel.servedQueues() ?? []).filter((queue) => !own.includes(queue)).join();
-    if (served === lastServed && (served === '' || begun < Math.max(staleAt, restsUntil))) return;
+    if (served === lastServed && (served === '' || begun < Math.max(staleAt, share.restUntil()))) return;
     lastServed = served;
     staleAt = begun + REREAD_MS;
     const found = served === '' ? undefined : await judge(queuedTraffic);
-    restsUntil = begun + REST_FACTOR * (clock.monotonic() - begun);
+    share.spend(begun, clock.monotonic() - begun);
     if (found === 'tcp' && queued.current() !== 'tcp')
       logger.info({ queues: served }, 'a forward rule hands TCP to a packet queue');
     queued.set(found);

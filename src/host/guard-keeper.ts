@@ -20,6 +20,7 @@ import { commentsOf, routeMaps } from '../rules/shared/route-maps.ts';
 import { steeringOf } from '../rules/shared/unrouted.ts';
 import { exitsIpv6 } from '../rules/tunnel/desired.ts';
 import { inSlices } from '../scheduling/slices.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Cidr, PeerId } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { timeOf } from '../vocabulary/time/hlc.ts';
@@ -42,8 +43,8 @@ export interface GuardKeeperDeps {
 const REVIEW_MS = 10_000;
 /** A change reaches the kernel first. */
 const AFTER_CHANGE_MS = 50;
-/** A review waits this many times as long as the last one took, up to REVIEW_MS. */
-const REST_FACTOR = 20;
+/** Reviews take at most this share of the time, and rest for at most REVIEW_MS. */
+const REVIEW_SHARE = 1 / 20;
 /** The kernel's limit is 65,535, and it counts expired keys that a read leaves out. */
 const NEARLY_FULL = 60_000;
 
@@ -58,7 +59,7 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
   let saved: string | undefined;
   let facts: Omit<GuardFacts, 'kept'> = { unsaved: undefined, full: false };
   let timer: { readonly due: number; readonly cancel: () => void } | undefined;
-  let restUntil = 0;
+  const share = createTimeShare(REVIEW_SHARE, REVIEW_MS);
   let turn = Promise.resolve();
   let subscriptions: (() => void)[] = [];
 
@@ -139,12 +140,12 @@ export function createGuardKeeper(configDir: string, deps: GuardKeeperDeps) {
       ...facts,
       blocked: former.length > 0 ? await counts.blocked(former).catch(() => facts.blocked ?? []) : [],
     };
-    restUntil = begun + Math.min(REVIEW_MS, REST_FACTOR * (clock.monotonic() - begun));
+    share.spend(begun, clock.monotonic() - begun);
     if (awaited !== undefined || facts.unsaved !== undefined || former.length > 0) reviewAfter(REVIEW_MS);
   }
 
   function reviewAfter(ms: number): void {
-    const due = Math.max(clock.monotonic() + ms, restUntil);
+    const due = Math.max(clock.monotonic() + ms, share.restUntil());
     if (subscriptions.length === 0 || (timer !== undefined && timer.due <= due)) return;
     timer?.cancel();
     const cancel = clock.after(due - clock.monotonic(), () => {

@@ -55,6 +55,16 @@ t.test('a condition that one slow evaluation has seen is recorded only if it las
   t.equal(count(), 1);
 });
 
+t.test('a few slow evaluations do not delay the next, but many do', async (t) => {
+  const { pass, evaluations } = await watched(t, 100);
+  pass(10, false);
+  t.equal(evaluations(), 5);
+  pass(300, false);
+  const before = evaluations();
+  pass(150, false);
+  t.equal(evaluations() - before, 10);
+});
+
 t.test('a host at rest evaluates every 5 s, and still records a condition that lasts 10 s', async (t) => {
   const { pass, count, evaluations } = await watched(t, 0);
   pass(100, false);
