@@ -1,3 +1,4 @@
+import { GATED_VERSION } from '../../events/release.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
 import { uplinksText } from '../../events/text/uplink-text.ts';
 import { portsReason } from '../../src/health/closed-ports.ts';
@@ -189,12 +190,18 @@ export const add: Run = async (context, input) => {
   }
   if (notice !== undefined && merge && asks) await context.confirm('Merge the two clusters?');
   // A script approves nothing, and may add several hosts at once.
-  const approved = (merge && asks && preview.digest) || undefined;
+  const approved = merge && asks ? preview.digest : undefined;
   // The credential may lack the right to read services.
   const services = isNewHere ? [] : await briefServices(client).catch(() => []);
   let row = await client.post('/v1/peers', { body: { ...body, approved } });
   if (isNewHere) await untilJoined(context, client);
-  if (notice !== undefined && !merge && row.role !== 'limited' && isOlder(row.agent_version ?? '', '2.0.0'))
+  // A guest of 1.11 names no credentials in its handshake, so the agent cannot void them, and the notice above was wrong.
+  if (
+    notice !== undefined &&
+    !merge &&
+    row.role !== 'limited' &&
+    isOlder(row.agent_version ?? '', GATED_VERSION)
+  )
     context.terminal.note(
       `Warning: ${row.name} runs ${row.agent_version}, so they were imported all the same. Check 'arctic credentials list'.`,
     );

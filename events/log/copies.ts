@@ -1,4 +1,4 @@
-/** Stores the pages of other members' records (src/audit/copies.ts). Older agents ignore the table, and backups include it. */
+/** Stores the pages of other members' records (src/audit/copies.ts). Backups include the table. */
 import type Database from 'better-sqlite3';
 import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { CopyStore, PageEntry } from './contract.ts';

@@ -7,10 +7,10 @@ import { ArcticError } from '../vocabulary/errors.ts';
 import { type Ids, newCorrelationId } from '../vocabulary/ids.ts';
 import { type AnnouncedPorts, DEFAULT_PORTS } from '../vocabulary/net/data-ports.ts';
 import { schemeOf } from '../vocabulary/net/endpoint.ts';
-import { isOlder } from '../vocabulary/version.ts';
 import type { Executor } from './execute.ts';
 import { closingEvents } from './invitations.ts';
 import { type Announced, isMember, newsOf, type OwnProfile, portNews } from './peers.ts';
+import { isBeforeGate } from './release-gate.ts';
 import { isUnclaimed } from './unclaimed.ts';
 
 const SYSTEM: Actor = { kind: 'system', id: null, address: null };
@@ -98,8 +98,12 @@ export function createAnnouncement(
       : [];
     if (data !== undefined) events.unshift({ type: 'peer.updated', entity: peerId, data });
     // The first full member of an upgraded cluster closes it, also for the members that still run 1.11.
-    const isUpgraded = data?.version !== undefined && isOlder(peer?.agent_version ?? '', '2.0.0');
-    if (isUpgraded && peer?.role === undefined && !isUnclaimed(views, peerId, clock.now()))
+    if (
+      isMember(peer) &&
+      isBeforeGate(views) &&
+      peer?.role === undefined &&
+      !isUnclaimed(views, peerId, clock.now())
+    )
       events.push(...closingEvents(views));
     if (events.length === 0) return true;
     if (!isHeard(views, peerId, deps.isActive)) return false;

@@ -14,6 +14,10 @@ export const outdatedMembers = (views: Pick<Views, 'peers'>, version: string): r
       ({ membership, agent_version }) => membership === 'member' && isOlder(agent_version ?? '', version),
     );
 
+/** Whether a member, or a host that joins with the given version, runs a release before the gate. */
+export const isBeforeGate = (views: Pick<Views, 'peers'>, joining: string = GATED_VERSION): boolean =>
+  isOlder(joining, GATED_VERSION) || outdatedMembers(views, GATED_VERSION).length > 0;
+
 export const versionsText = (members: readonly PeerView[]): string =>
   members
     .map(({ name, agent_version }) => `${name} runs ${agent_version ?? 'an unknown version'}`)

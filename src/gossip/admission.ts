@@ -1,5 +1,4 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { GATED_VERSION } from '../../events/release.ts';
 import { isConsent } from '../../events/roles/consent.ts';
 import { isLimited } from '../../projections/roles.ts';
 import type { LicenseDocumentView, Views } from '../../projections/views.ts';
@@ -9,13 +8,13 @@ import type { DecisionContext } from '../commands/decision.ts';
 import { decideImportNothing, refuseOtherPeers } from '../commands/imports.ts';
 import { closingEvents, decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
+import { isBeforeGate } from '../commands/release-gate.ts';
 import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import type { Ids } from '../vocabulary/ids.ts';
 import { HandshakeError, otherReason } from '../vocabulary/reasons/peer.ts';
-import { isOlder } from '../vocabulary/version.ts';
 import { FAILURES, toError } from './failures.ts';
 import type { AdmissionCandidate, JoinContext } from './machine/core.ts';
 
@@ -125,7 +124,7 @@ export function createAdmission(
       const admitted = { ...candidate, invited: invited || invitation !== undefined, consent };
       // Without the event, a member of 1.11 would admit every host that has the license.
       const closure =
-        candidate.isGuest && isOlder(candidate.version, GATED_VERSION) ? closingEvents(deps.views) : [];
+        candidate.isGuest && isBeforeGate(deps.views, candidate.version) ? closingEvents(deps.views) : [];
       return [
         ...decideAdmitOnTerms(deps.views, admitted, terms, at).events,
         ...events,

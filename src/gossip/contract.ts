@@ -111,11 +111,10 @@ export interface Rewound extends RewindPlan {
   readonly aside: string | null;
 }
 
-/** Both fields are null when the other agent is too old to list its cluster. */
 export interface MergePreview {
-  readonly brings: readonly InventoryItem[] | null;
+  readonly brings: readonly InventoryItem[];
   /** Given to `addPeer` as `approved`, it fails the join if that cluster has changed. */
-  readonly digest: string | null;
+  readonly digest: string;
 }
 
 /** Other agents that run with this peer's key. */

@@ -259,14 +259,12 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     },
     addPeer: (address, name, context, options) => join({ address, name, context, ...options }),
     async previewPeer(address, context, invitation, merge) {
-      let items: readonly InventoryItem[] | undefined;
-      const preview = (listed: typeof items): void => {
+      let items: readonly InventoryItem[] = [];
+      const preview = (listed = items): void => {
         items = listed;
       };
       await join({ address, name: undefined, context, invitation, preview, merge });
-      return items
-        ? { brings: newItems(views, items), digest: inventoryDigest(items) }
-        : { brings: null, digest: null };
+      return { brings: newItems(views, items), digest: inventoryDigest(items) };
     },
     hint: (peer, address) => onceStarted<string | undefined>((done) => machine.hint(peer, address, done)),
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),

@@ -250,10 +250,8 @@ export const AddPeerBody = Type.Object(
 );
 export const MergePreview = Type.Object(
   {
-    brings: Nullable(Type.Array(Type.Object(InventoryItem.properties, strict)), {
-      description: 'Null: the other agent has not listed its cluster.',
-    }),
-    digest: Nullable(Type.String()),
+    brings: Type.Array(Type.Object(InventoryItem.properties, strict)),
+    digest: Type.String(),
   },
   strict,
 );

@@ -31,10 +31,7 @@ const TEXTS = {
     'the peer was removed from this cluster; re-bootstrap it, which gives it a new identity, and add it again',
   other_issuer:
     'the agent at this address did not issue the invitation; use the address of the member that did',
-  no_inventory: 'the remote agent is too old to list its cluster; upgrade it',
   inventory_changed: "the remote cluster has changed since it was listed; run 'arctic peers add' again",
-  history_too_long:
-    "the history of this older agent is too long to check; add it with 'arctic peers add HOST:PORT' on a member",
   join_unfinished:
     "the remote agent is joining another cluster and cannot admit peers until then; repeat that join, or run 'arctic peers add' there",
   protocol: 'no common protocol version; upgrade the older agent',

@@ -175,7 +175,7 @@ export function createHarness(
     resume: () => false,
     clones: () => ({ original: undefined, clone: undefined }),
     hint: async () => undefined,
-    previewPeer: async () => ({ brings: null, digest: null }),
+    previewPeer: async () => ({ brings: [], digest: 'empty' }),
     addPeer: async (address, name) => {
       if (handshakeFailure !== undefined) throw handshakeFailure;
       return admit(name ?? address.split(':')[0] ?? 'peer');

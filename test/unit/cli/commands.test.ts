@@ -136,7 +136,7 @@ t.test('services get shows a line for each reconciler', async (t) => {
 t.test('a refusal is one line on stderr with the exit code of its code', async (t) => {
   let refusal = { status: 422, body: { error: '', code: '' } };
   const [home, api] = await scene(t, {
-    'POST /v1/peers/preview': () => ({ status: 200, body: { brings: [], digest: null } }),
+    'POST /v1/peers/preview': () => ({ status: 200, body: { brings: [], digest: 'empty' } }),
     'POST /v1/peers': () => refusal,
   });
   const add = async (status: number, code: string, error: string, how: 'run' | 'spawn' = 'run') => {
