@@ -2,7 +2,7 @@
 
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
-import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { type Address, formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import { pick } from '../client/resolve.ts';
@@ -19,10 +19,20 @@ interface SharedAddress {
 }
 
 /**
+ * A command that succeeds if the API answers the path with 200. bash connects by itself, so the check needs no package and reads no
+ * proxy setting. Starting Node.js twice in every interval would cost many times as much.
+ */
+function check({ host, port }: Address, path: string): string {
+  const script =
+    'set -f; IFS=; exec <>$1 && printf $2 >&0 && read -rt 3 -N 9999; [[ $REPLY = HTTP/1.??200* ]]';
+  return `/bin/bash -pc '${script}' arctic /dev/tcp/${host}/${port} 'GET ${path} HTTP/1.0\\r\\n\\r\\n'`;
+}
+
+/**
  * Both gateways have the same priority, so the address stays where it is when the other gateway recovers. A VRRP instance announces
  * addresses of one family only, and moves the excluded ones with them.
  */
-function configuration(api: string, [first, ...others]: readonly SharedAddress[]): string {
+function configuration(api: Address, [first, ...others]: readonly SharedAddress[]): string {
   const block = (name: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `  ${name} {\n${lines.map((line) => `    ${line}\n`).join('')}  }\n`;
   const excluded = others.map(({ cidr, device }) => `${cidr} dev ${device}`);
@@ -32,14 +42,14 @@ function configuration(api: string, [first, ...others]: readonly SharedAddress[]
 }
 # Gives the address up while the agent is not ready.
 vrrp_script arctic {
-  script "/usr/bin/curl -gfs -m 3 http://${api}/readyz"
+  script "${check(api, '/readyz')}"
   interval 2
   timeout 4
   fall 2
 }
-# Gives the address up if the other gateway reaches more sites.
+# Gives the address up if the other gateway reaches more sites, or this one has lost its LAN.
 vrrp_script arctic_pair {
-  script "/usr/bin/curl -gfs -m 3 http://${api}/readyz?pair=true"
+  script "${check(api, '/readyz?pair=true')}"
   interval 2
   timeout 4
   weight -100
@@ -49,6 +59,9 @@ vrrp_instance arctic {
   # The same on both gateways, and unique in this LAN.
   virtual_router_id 51
   priority 150
+  # After both gateways have held the address, the one that keeps it tells the hosts of the LAN.
+  higher_prio_send_advert true
+  garp_master_refresh 10
 ${block('virtual_ipaddress', [`${first?.cidr}`])}${block('virtual_ipaddress_excluded', excluded)}${block('track_script', ['arctic', 'arctic_pair'])}}
 `;
 }
@@ -106,7 +119,7 @@ export const keepalived: Run = async (context, input) => {
   const wanted = gateways.some((one) => one.id === chosen)
     ? gateways.filter((one) => one.id === chosen)
     : gateways;
-  const { host } = new URL(client.endpoint().base);
+  const { host, port, protocol } = new URL(client.endpoint().base);
   const files = await Promise.all(
     wanted.map(async ({ id: peer, name, address }) => {
       const isAsked = peer === identity.peer_id;
@@ -118,7 +131,9 @@ export const keepalived: Run = async (context, input) => {
         );
       // Only a request over the loopback proves that keepalived will reach the API there.
       const isHere = isAsked && client.forwardedTo === undefined && /^(localhost|127\.|\[::1\])/.test(host);
-      const api = isHere ? host : `localhost:${splitAddress(address).port}`;
+      const api = isHere
+        ? splitAddress(port ? host : `${host}:${protocol === 'https:' ? 443 : 80}`)
+        : { host: 'localhost', port: splitAddress(address).port };
       const placed = [...new Set(addresses)].map((one) => place(one, name, networks));
       return { isHere, api, placed, text: configuration(api, placed) };
     }),
@@ -137,7 +152,7 @@ export const keepalived: Run = async (context, input) => {
   if (!isHere)
     context.terminal.note(
       printable(
-        `Note: before you start keepalived, check on ${names} that this works: curl -f http://${api}/readyz`,
+        `Note: before you start keepalived, check on ${names} that this works: arctic health --readyz --url http://${formatAddress(api)}`,
       ),
     );
   return EXIT.success;

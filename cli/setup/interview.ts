@@ -159,7 +159,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
     case 'branchesReach':
       return { site: { ...site, branchesReach: await askBranchReach(asker, site.branchesReach) } };
     case 'sharedAddress':
-      return { site: { ...site, sharedAddress: await askSharedAddress(asker, site.sharedAddress) } };
+      return { site: { ...site, sharedAddress: await askSharedAddress(world, asker, site.sharedAddress) } };
     case 'name': {
       const help = 'A peer is a host that runs an Arctic agent. Commands refer to it by this name.';
       return {

@@ -1,6 +1,11 @@
 /** The networks that setup proposes for the site of this host, and its reasons for leaving out the others. Pure. */
 
-import { type HostInterface, type Role, rolesOf } from '../../projections/desired/interface-roles.ts';
+import {
+  type HostInterface,
+  networksOn,
+  type Role,
+  rolesOf,
+} from '../../projections/desired/interface-roles.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { isPrivate, isTransit } from '../../projections/desired/site-networks.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
@@ -13,6 +18,14 @@ export const hostOf = (cidr: string): string => cidr.replace(/\/\d+$/, '');
 
 export const interfaceWith = ({ interfaces }: World, host: string | undefined) =>
   interfaces.find(({ addresses }) => addresses.some((cidr) => hostOf(cidr) === host));
+
+/** Undefined if keepalived can put the address into a network of this host. */
+export function outsideLans({ interfaces }: World, shared: string): string | undefined {
+  const networks = interfaces.flatMap(networksOn);
+  return networks.some((cidr) => isWithin(hostCidr(shared), cidr))
+    ? undefined
+    : `The shared address ${shared} is in no network of this host, which has ${networks.join(', ') || 'none'}.`;
+}
 
 type Choices = Pick<Plan, 'parent'> & Partial<Pick<Plan, 'uplinks' | 'joining'>>;
 

@@ -13,7 +13,7 @@ import { printable } from '../output/terminal.ts';
 import type { Answers, Plan, SitePlan, Terms } from './answers.ts';
 import type { Asker } from './ask.ts';
 import { cidrFault, type Fault, networksIn } from './checks.ts';
-import { doubtOf, lanInterfacesOf, lansOf, likelyOffice } from './lans.ts';
+import { doubtOf, lanInterfacesOf, lansOf, likelyOffice, outsideLans } from './lans.ts';
 import {
   canonical,
   grantCommand,
@@ -47,8 +47,12 @@ export const serviceFlag = ({ input }: World): string | undefined =>
     'no-reverse': input.toggle('reverse') === false,
   }).find(([, isGiven]) => isGiven)?.[0];
 
-const sharedAddressFault = (text: string): Fault =>
-  canonicalIp(text) ? undefined : 'Enter an IP address without a prefix length, such as 10.1.0.1.';
+function sharedAddressFault(world: World, text: string): Fault {
+  const address = canonicalIp(text);
+  if (address === undefined) return 'Enter an IP address without a prefix length, such as 10.1.0.1.';
+  const outside = outsideLans(world, address);
+  return outside && `${outside} Enter the address that the site's hosts use as their router.`;
+}
 
 const unchangedText = ({ standing }: World): string =>
   standing?.others
@@ -149,13 +153,13 @@ export const askBranchReach = (asker: Asker, fallback: BranchReach | undefined) 
     fallback,
   }) as Promise<BranchReach>;
 
-export const askSharedAddress = (asker: Asker, fallback?: string): Promise<string> =>
+export const askSharedAddress = (world: World, asker: Asker, fallback?: string): Promise<string> =>
   asker.text({
     flag: 'shared-address',
     message: 'Shared address of the two gateways',
     help: 'Give the virtual address of keepalived. Traffic follows the gateway that holds it.',
     fallback,
-    check: sharedAddressFault,
+    check: (text) => sharedAddressFault(world, text),
   });
 
 function flaggedNetworks(world: World, terms: Terms): readonly string[] | undefined {
@@ -216,8 +220,13 @@ async function planGateway(
       'shared-address',
       `site ${name} already has the shared address ${shared_address}. Omit this flag.`,
     );
+  const outside = shared_address !== null && gateways > 0 && outsideLans(world, shared_address);
+  if (outside)
+    throw usageFailure(
+      `${outside} ${unchangedText(world)} Give this host an address in that LAN, or run at the head office: arctic sites update ${shellWord(name)} --shared-address ADDRESS`,
+    );
   if (shared_address !== null || gateways === 0) return plan;
-  const sharedAddress = given ?? (await (world.asker && askSharedAddress(world.asker)));
+  const sharedAddress = given ?? (await (world.asker && askSharedAddress(world, world.asker)));
   return {
     ...plan,
     sharedAddress:
@@ -403,7 +412,7 @@ export async function findSite(
   const isDeclined = input.toggle('connect-sites') === false;
   if (flag && isDeclined)
     throw usageFailure(`--no-connect-sites and --${flag} contradict each other; give one of them.`);
-  const sharedAddress = checkedFlag(world, 'shared-address', sharedAddressFault);
+  const sharedAddress = checkedFlag(world, 'shared-address', (text) => sharedAddressFault(world, text));
   const own = plan.joining?.welcome ? undefined : standing?.site;
   if (own) refuseOtherNetworks(world, own);
 

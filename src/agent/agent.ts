@@ -125,6 +125,7 @@ async function assemble(
   const sharedAddress = createSharedAddressWatch({
     ...core,
     site: () => core.views.sites().get(core.views.peers.get(identity.peerId)?.site_id),
+    isActive: () => core.views.peers.get(identity.peerId)?.is_active_gateway === true,
     report: api.ownChanges.reportSharedAddress,
   });
   core.projections.bus.on('changed', (name) => name === 'peers' && sharedAddress.review());

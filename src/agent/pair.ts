@@ -5,7 +5,7 @@ import type { Detours } from '../desired-state/contract.ts';
 import type { Gossip } from '../gossip/contract.ts';
 import type { Check } from '../health/evaluate.ts';
 import type { PairFacts } from '../health/facts.ts';
-import { createPairJudge } from '../health/pair.ts';
+import { createPairJudge, type PairReading } from '../health/pair.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
@@ -13,7 +13,7 @@ import type { Core } from './core.ts';
 export interface PairDeps extends Pick<Core, 'clock' | 'views' | 'identity'> {
   readonly gossip: Pick<Gossip, 'observed' | 'missedSitesOf' | 'serveMissedSites'>;
   readonly detours: () => Detours;
-  readonly address: () => { readonly holdsAddress: boolean; readonly isReported: boolean };
+  readonly address: () => Pick<PairReading, 'holdsAddress' | 'isReported' | 'hasLan' | 'isCutOff'>;
 }
 
 const READ_EVERY_MS = 2_000;

@@ -696,8 +696,11 @@ export interface SiteFacts {
   >[];
 }
 
-/** No gateway holds the shared address, its last holder is down, or both hold it. */
-export type PairFault = 'unheld' | 'abandoned' | 'doubled';
+/**
+ * No gateway holds the shared address, its last holder is down, or both hold it. `misplaced`: it is in no network of this gateway.
+ * `cut_off`: both hold it, and nobody in the LAN answers this one.
+ */
+export type PairFault = 'unheld' | 'abandoned' | 'doubled' | 'misplaced' | 'cut_off';
 
 export interface PairFacts {
   readonly site: string;

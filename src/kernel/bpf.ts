@@ -2,6 +2,7 @@
 import { writeHost16, writeHost32 } from '../native/byte-order.ts';
 
 /** Loads are big-endian, from an offset in the packet. */
+export const LOAD_BYTE = 0x30;
 export const LOAD_HALF = 0x28;
 export const LOAD_WORD = 0x20;
 export const JUMP_IF_EQUAL = 0x15;

@@ -538,6 +538,15 @@ export interface AddressClaims {
   ): Promise<ClaimsState>;
 }
 
+export interface LanProbe {
+  readonly linkIndex: number;
+  readonly mac: string;
+  /** The address from which this host asks. Without one, the question changes no neighbor's table. */
+  readonly source: string | undefined;
+  /** Of one family, in canonical form. */
+  readonly targets: readonly string[];
+}
+
 export interface Kernel {
   readonly nft: Nft;
   readonly rt: Rtnetlink;
@@ -548,6 +557,10 @@ export interface Kernel {
   stop(): Promise<void>;
   /** Probes without lasting effect, and nftables only once. */
   features(): Promise<KernelFeatures>;
+  /** The addresses in a link's neighbor table. The neighbor that answered last comes first. */
+  neighbors(linkIndex: number): Promise<readonly string[]>;
+  /** The targets that answer ARP or neighbor discovery now. Needs CAP_NET_RAW. */
+  probeLan(probe: LanProbe): Promise<readonly string[]>;
   /** As in `otherFilters`, and cheap enough to poll. */
   servedQueues(): readonly number[] | undefined;
   /** The tables of iptables-legacy, and the packet queues that programs serve (undefined if the kernel does not tell). */

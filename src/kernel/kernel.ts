@@ -14,6 +14,7 @@ import {
 } from './contract.ts';
 import { withDeviceSysctls } from './device-sysctls.ts';
 import { type Conntrack, openConntrack } from './diag/conntrack.ts';
+import { probeLan } from './lan-probe.ts';
 import { trackLockedSysctls } from './locked-sysctls.ts';
 import { type NftService, openNft } from './nft/nft.ts';
 import { openRtnetlink, type RtnetlinkService } from './rt/rtnetlink.ts';
@@ -158,6 +159,8 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     },
     flows,
     sysctl,
+    neighbors: async (linkIndex) => running().rt.neighbors(linkIndex),
+    probeLan: (probe) => probeLan(addon, netnsPath, probe),
     servedQueues: () => servedQueues(addon, netnsPath),
     otherFilters: async () => ({
       legacy: readLegacyRules(addon, netnsPath),

@@ -331,6 +331,9 @@ export function createFakeKernel(options: FakeKernelOptions = {}): FakeKernel {
   return {
     nft: guarded('nft', nftOf('self'), enter),
     rt: guarded('rt', ownRt, enter),
+    neighbors: async () => [],
+    // Every address has a host.
+    probeLan: async ({ targets }) => targets,
     servedQueues: () => [],
     otherFilters: async () => ({ legacy: [], queues: [] }),
     flows: guarded('flows', flows, enter),

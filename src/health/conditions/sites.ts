@@ -100,6 +100,18 @@ function unheld({ site, address, partner, fault }: PairFacts): Instance {
     'Check that keepalived runs on both gateways, with this configuration.',
     `arctic sites keepalived ${word}`,
   );
+  if (fault === 'misplaced')
+    return {
+      subject: address,
+      text: `the shared address ${address} of site ${site} is in no network of this gateway, so this gateway cannot take it over.`,
+      steps: [
+        asFullMember(
+          "Give the address that the site's hosts use as their router.",
+          `arctic sites update ${word} --shared-address ADDRESS`,
+        ),
+        step('If the address is right, give this gateway an address of its own in that LAN.'),
+      ],
+    };
   if (fault === 'abandoned')
     return {
       subject: address,
@@ -118,6 +130,13 @@ function unheld({ site, address, partner, fault }: PairFacts): Instance {
     ],
   };
 }
+
+const cutOff = ({ site, address, partner }: PairFacts): Instance => ({
+  subject: address,
+  severity: 'warning',
+  text: `no host in the LAN of ${address} replies to this gateway, so ${partner} carries the traffic of site ${site} without a standby.`,
+  steps: [step("Check this gateway's cable, and the VLAN of its switch port.")],
+});
 
 export const SITE_CONDITIONS: readonly Condition[] = [
   {
@@ -181,20 +200,23 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     code: 'shared-address-unheld',
     severity: 'warning',
     area: 'services',
-    summary: 'No working gateway of a pair holds its shared address.',
+    summary:
+      'No working gateway of a pair holds its shared address, or the address is in no network of this gateway.',
     symptoms: ['Traffic is not being routed'],
     detect: ({ pair }) => {
       if (pair === undefined) return undefined;
-      return pair?.fault === 'unheld' || pair?.fault === 'abandoned' ? [unheld(pair)] : [];
+      return pair?.fault && ['unheld', 'abandoned', 'misplaced'].includes(pair.fault) ? [unheld(pair)] : [];
     },
   },
   {
     code: 'shared-address-doubled',
     severity: 'critical',
     area: 'services',
-    summary: 'Both gateways of a pair hold its shared address.',
+    summary:
+      "Both gateways of a pair hold its shared address. The severity is 'warning' on a gateway that is cut off from its LAN.",
     symptoms: ['Traffic is not being routed'],
     detect: ({ pair }) => {
+      if (pair?.fault === 'cut_off') return [cutOff(pair)];
       if (pair?.fault !== 'doubled') return pair === undefined ? undefined : [];
       const { site, address, partner } = pair;
       return [

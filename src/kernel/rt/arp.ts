@@ -1,7 +1,7 @@
 /** ARP as IPv4 duplicate address detection speaks it (RFC 826, RFC 5227): frames, and which of them contest an address. */
 import { hostInt, writeHost16 } from '../../native/byte-order.ts';
-import { addressBytes } from '../../native/sockaddr.ts';
-import { ALL, assemble, JUMP_IF_EQUAL, LOAD_WORD, RETURN } from '../bpf.ts';
+import { addressBytes, addressText } from '../../native/sockaddr.ts';
+import { ALL, assemble, JUMP_IF_EQUAL, LOAD_HALF, LOAD_WORD, RETURN } from '../bpf.ts';
 
 export const AF_PACKET = 17;
 const ETH_P_ARP = 0x0806;
@@ -13,8 +13,10 @@ const SENDER_MAC = 22;
 const SENDER_IP = 28;
 const TARGET_IP = 38;
 const MAC_BYTES = 6;
+/** The offset of the operation, and its value in a reply. */
+const [OPERATION, REPLY] = [20, 2];
 
-const macBytes = (mac: string): Buffer => Buffer.from(mac.replaceAll(':', ''), 'hex');
+export const macBytes = (mac: string): Buffer => Buffer.from(mac.replaceAll(':', ''), 'hex');
 
 /** A request for the address that claims nothing, with a sender address of zero (RFC 5227 section 2.1.1). */
 export const arpProbe = (mac: string, address: string): Buffer => arpRequest(mac, undefined, address);
@@ -63,6 +65,21 @@ export function contenderFilter(address: string): Buffer {
     [RETURN, 0, 0, 0],
   ]);
 }
+
+/** Asks for a neighbor's hardware address. */
+export const ARP = {
+  ethertype: ETH_P_ARP,
+  question: arpRequest,
+  answerFilter: (): Buffer =>
+    assemble([
+      [LOAD_HALF, 0, 0, OPERATION],
+      [JUMP_IF_EQUAL, 0, 1, REPLY],
+      [RETURN, 0, 0, ALL],
+      [RETURN, 0, 0, 0],
+    ]),
+  answerer: (frame: Buffer): string | undefined =>
+    frame.length < FRAME_BYTES ? undefined : addressText(frame.subarray(SENDER_IP, SENDER_IP + 4)),
+};
 
 /** struct sockaddr_ll: family, protocol (big-endian), interface index. */
 export function packetAddress(linkIndex: number, ethertype = ETH_P_ARP): Buffer {

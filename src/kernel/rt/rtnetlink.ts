@@ -1,6 +1,6 @@
 /** Links, addresses, routes and policy rules over rtnetlink. */
 import type { NativeAddon } from '../../native/addon.ts';
-import { writeHost32 } from '../../native/byte-order.ts';
+import { readHost32, writeHost32 } from '../../native/byte-order.ts';
 import {
   type IpFamily,
   KernelError,
@@ -24,7 +24,7 @@ import {
   NLM_F_REPLACE,
 } from '../netlink/datagram.ts';
 import { openNetlinkSocket, type ReceivedMessage } from '../netlink/socket.ts';
-import { familyNumber, hexOfAddress, parseCidr } from './cidr.ts';
+import { familyNumber, hexOfAddress, parseCidr, textOfAddress } from './cidr.ts';
 import { firstByteOf, readAddress, readAnyRoute, readLink, readRoute, readRule } from './decode.ts';
 import {
   addressHeader,
@@ -46,6 +46,7 @@ import {
   linkSchema,
   MACVLAN_MODE_BRIDGE,
   NETLINK_ROUTE,
+  neighborSchema,
   RTM,
   routeSchema,
   ruleSchema,
@@ -60,6 +61,7 @@ export interface RtnetlinkService extends Rtnetlink {
   readonly portId: number;
   /** Whether the kernel has the MACVLAN driver, asked in a way that cannot create one. */
   probeMacvlan(): Promise<boolean>;
+  neighbors(linkIndex: number): Promise<readonly string[]>;
   close(): Promise<void>;
 }
 
@@ -136,6 +138,19 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
         return linkIndex === undefined || address?.linkIndex === linkIndex ? address : undefined;
       },
     );
+
+  async function neighbors(linkIndex: number): Promise<string[]> {
+    const found = await list(
+      RTM.getNeighbor,
+      eightBytes(),
+      'list neighbors',
+      neighborSchema,
+      { linkIndex },
+      ({ address, times }) =>
+        address && times ? { address, age: readHost32(Buffer.from(times, 'hex'), 0) } : undefined,
+    );
+    return found.sort((a, b) => a.age - b.age).flatMap(({ address }) => textOfAddress(address) ?? []);
+  }
 
   async function routes(filter: RouteFilter = {}): Promise<Route[]> {
     const families: readonly IpFamily[] = filter.family === undefined ? ['ipv4', 'ipv6'] : [filter.family];
@@ -331,6 +346,7 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     portId: socket.portId,
     links,
     addresses,
+    neighbors,
     routes,
     routeTo,
     rules,

@@ -14,6 +14,7 @@ export const RTM = {
   newRoute: 24,
   deleteRoute: 25,
   getRoute: 26,
+  getNeighbor: 30,
   newRule: 32,
   deleteRule: 33,
   getRule: 34,
@@ -73,6 +74,13 @@ export const addressSchema = {
   flags: [8, 'u32'],
   metric: [9, 'u32'],
   protocol: [11, 'u8'],
+} as const satisfies Schema;
+
+export const neighborSchema = {
+  address: [1, 'hex'],
+  /** struct nda_cacheinfo, which begins with the ticks since the neighbor last answered. */
+  times: [3, 'hex'],
+  linkIndex: [8, 'u32'],
 } as const satisfies Schema;
 
 export const routeSchema = {

@@ -14,6 +14,8 @@ t.test('traffic follows the gateway that holds the shared address', { timeout: 3
   const sh = async (host, script) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
   // The branch's LAN host is its switch too.
   await sh('b', 'ip link del lan0');
+  // Otherwise it would reply to ARP on a port that has left the bridge.
+  await sh(branch.host, 'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore');
   await sh(
     branch.host,
     `ip link add eth1 type veth peer name lan0 netns ${lab.host('b').namespace}; ip link add br0 up type bridge; ip address flush dev eth0
@@ -71,6 +73,18 @@ t.test('traffic follows the gateway that holds the shared address', { timeout: 3
   await sh('b', `ip route replace ${hq.network} via ${OWN.a}`);
   t.equal(await sourceSeen(lab, hq.host, OWN.b, 'tcp'), hq.address, 'with the routes of the manual it has');
   await t.resolves(move('a', 'b'), 'both agents run');
+
+  // The standby's switch port dies, so its keepalived would take the address too.
+  const claims = async () =>
+    (await s.call('hq', 'GET', '/v1/events?type=peer.gateway_activated')).events.length;
+  const before = await claims();
+  await sh(branch.host, 'ip link set eth0 nomaster');
+  await sh('a', `ip address add ${SHARED}/24 dev lan0`);
+  await within('both have claimed the address', async () => (await claims()) === before + 2);
+  await t.resolves(passesThrough('b'), 'the gateway that reaches the LAN prevails');
+  await sh('a', `ip address del ${SHARED}/24 dev lan0`);
+  await sh(branch.host, 'ip link set eth0 master br0');
+
   await s.memberOf('b').agent.stop();
   await t.resolves(move('b', 'a'), 'the former holder is down');
   t.match(await sh('core', 'nft list table inet provider'), 'packets 0 ');

@@ -1,6 +1,8 @@
 /** A head office with two gateways, and Debian's keepalived with the file that `sites keepalived` prints. */
+import { execFileSync, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { unpackDaemon } from '../clients/programs.ts';
 import { applied } from '../scenes/barrier.ts';
@@ -22,9 +24,11 @@ t.test('the shared address moves only for the faults of its gateway', { timeout:
   const sh = async (host, script) => (await lab.exec(host, ['sh', '-ec', script])).stdout;
   // The head office's LAN host is its switch too.
   await sh('b', 'ip link del lan0');
+  // Otherwise it would reply to ARP on a port that has left the bridge.
+  await sh(hq.host, 'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore');
   await sh(
     hq.host,
-    `ip link add eth1 type veth peer name lan0 netns ${lab.host('b').namespace}; ip link add br0 up type bridge; ip address flush dev eth0
+    `ip link add eth1 type veth peer name lan0 netns ${lab.host('b').namespace}; ip link add br0 up address 02:00:00:00:00:01 type bridge; ip address flush dev eth0
      ip link set eth0 master br0; ip link set eth1 up master br0
      ip address add ${hq.address}/24 dev br0; ip route add default via ${SHARED}`,
   );
@@ -64,7 +68,9 @@ t.test('the shared address moves only for the faults of its gateway', { timeout:
     const file = (name) => join(lab.host(host).directory, name);
     writeFileSync(file('keepalived.conf'), stdout);
     const files = ['-f', file('keepalived.conf'), '-p', file('keepalived.pid'), '-r', file('vrrp.pid')];
-    return lab.spawn(host, [`${debian}/usr/sbin/keepalived`, '-nlPG', ...files]);
+    // No proxy listens there.
+    const proxy = ['env', 'http_proxy=http://127.0.0.1:3128', 'ALL_PROXY=http://127.0.0.1:3128'];
+    return lab.spawn(host, [...proxy, `${debian}/usr/sbin/keepalived`, '-nlPG', ...files]);
   }
 
   t.match(await print('a', 'paris'), { code: 1, stderr: 'no second gateway' });
@@ -78,7 +84,7 @@ t.test('the shared address moves only for the faults of its gateway', { timeout:
     stderr: "a's own address",
   });
   t.match((await print('a', 'hq')).stderr, 'ufw allow in on lan0 to 224.0.0.18');
-  t.match(await print('paris', 'hq'), { code: 0, stdout: 'keepalived.conf of a and b', stderr: 'curl -f' });
+  t.match(await print('paris', 'hq'), { code: 0, stdout: 'keepalived.conf of a and b', stderr: '--readyz' });
   await within('nobody holds the address', () => reports('b', 'shared-address-unheld'));
 
   const first = await startKeepalived('a');
@@ -104,6 +110,49 @@ t.test('the shared address moves only for the faults of its gateway', { timeout:
   await carries();
   t.same([await holds('a'), ...takeovers()], [false, 1, 1], 'the address does not move back');
 
-  await sh('a', `ip address add ${SHARED}/24 dev lan0`);
-  await t.resolves(within('both hold the address', () => reports('b', 'shared-address-doubled')));
+  // The standby's switch port passes nothing, and keeps its carrier.
+  await sh(hq.host, 'ip link set eth0 nomaster');
+  await within('a has noticed that it is cut off', async () => /from 150 to 50\s*$/.test(first.output()));
+  await carries();
+  await within('a names the fault', () => reports('a', 'the VLAN of its switch port'));
+  await sh(hq.host, 'ip link set eth0 master br0');
+  await within('a gives the address up', async () => !(await holds('a')));
+  await carries();
+  t.same([await holds('b'), ...takeovers()], [true, 2, 1], 'a dead port of the standby moves nothing');
+  await within('a is a standby again', async () => /from 50 to 150\s*$/.test(first.output()));
+
+  // b is paused, and has the higher address, so it keeps the shared one afterwards.
+  const [macA, macB] = await Promise.all(
+    PAIR.map(async (host) => JSON.parse(await sh(host, 'ip -j link show lan0'))[0].address),
+  );
+  async function routesThrough(host) {
+    await lab.exec(hq.host, ['bash', '-c', `echo > /dev/udp/${paris.address}/9`]);
+    return (await sh(hq.host, `ip neighbour show ${SHARED}`)).includes(host === 'a' ? macA : macB);
+  }
+  const pids = execFileSync('ip', ['netns', 'pids', lab.host('b').namespace], { encoding: 'utf8' });
+  const signal = (name) => {
+    for (const pid of pids.trim().split('\n')) spawnSync('kill', [`-${name}`, pid]);
+  };
+  // A busy client never asks for its router again.
+  await sh(hq.host, 'echo 3600000 > /proc/sys/net/ipv4/neigh/br0/base_reachable_time_ms');
+  await sh(hq.host, 'echo 3600 > /proc/sys/net/ipv4/neigh/br0/delay_first_probe_time');
+  signal('STOP');
+  try {
+    await sh(hq.host, 'ip link set eth1 nomaster');
+    await within('the client uses a', () => routesThrough('a'));
+    // keepalived repeats its announcement once, after 5 s.
+    await sleep(6_000);
+    await sh(hq.host, 'ip link set eth1 master br0');
+  } finally {
+    signal('CONT');
+  }
+  await within('the client uses the only holder', async () => {
+    const held = await Promise.all(PAIR.map((host) => holds(host)));
+    return held[0] !== held[1] && routesThrough(held[0] ? 'a' : 'b');
+  });
+  await t.resolves(carries(), 'the pair heals after a pause');
+
+  const [holder, standby] = (await holds('a')) ? PAIR : PAIR.toReversed();
+  await sh(standby, `ip address add ${SHARED}/24 dev lan0`);
+  await t.resolves(within('both hold the address', () => reports(holder, 'shared-address-doubled')));
 });

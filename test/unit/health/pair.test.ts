@@ -32,6 +32,7 @@ function play({ sites, holder, standby, talkUntil }: Story) {
           at: second * 1_000,
           holdsAddress: holds === own,
           isReported: true,
+          hasLan: true,
           reached: sites.length - missed[own].length,
           missed: missed[own],
           partner: {
@@ -106,11 +107,31 @@ t.test("a dead hub moves no branch's address, also if the gateways cannot ask ea
         );
 });
 
+t.test('a gateway without its LAN fails the check until VRRP has heard the partner again', async (t) => {
+  const judge = createPairJudge(0);
+  const partner = { missed: undefined, hasSession: true, isActive: true, state: 'up' } as const;
+  const reading = { holdsAddress: true, isReported: true, hasLan: true, reached: 1, missed: [], partner };
+  t.same(
+    [false, true, false, false].map(
+      (isCutOff, at) => judge({ ...reading, isCutOff, at: at * 2_000 }).check.ok,
+    ),
+    [true, false, false, true],
+  );
+});
+
 t.test('a lasting fault of the address is reported', async (t) => {
   function faultAfter(seconds: number, own: Partial<PairReading>, other: Partial<PairReading['partner']>) {
     const judge = createPairJudge(0);
     const partner = { missed: undefined, hasSession: true, isActive: false, state: 'up', ...other } as const;
-    const reading = { holdsAddress: false, isReported: true, reached: 1, missed: [], ...own, partner };
+    const reading = {
+      holdsAddress: false,
+      isReported: true,
+      hasLan: true,
+      reached: 1,
+      missed: [],
+      ...own,
+      partner,
+    };
     judge({ ...reading, at: 0 });
     return judge({ ...reading, at: seconds * 1_000 }).fault;
   }
@@ -121,6 +142,8 @@ t.test('a lasting fault of the address is reported', async (t) => {
   t.equal(faultAfter(60, {}, { isActive: true, state: 'down' }), 'abandoned');
   t.equal(faultAfter(60, { holdsAddress: true }, { isActive: true }), 'doubled');
   t.equal(faultAfter(60, { holdsAddress: true }, { isActive: true, state: 'down' }), undefined);
+  t.equal(faultAfter(16, { holdsAddress: true, isCutOff: true }, { isActive: true }), 'cut_off');
+  t.equal(faultAfter(16, { hasLan: false }, { isActive: true }), 'misplaced');
   t.equal(faultAfter(60, { isReported: false }, {}), undefined, 'no full member has answered');
   t.equal(faultAfter(60, { reached: 0, missed: ['hq'] }, {}), undefined, 'its log may be old');
 });

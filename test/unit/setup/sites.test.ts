@@ -273,6 +273,12 @@ t.test('a script is refused before it joins', async (t) => {
     [invited([OWN], { sites: undefined }), { 'connect-sites': true }],
     [invited([OWN], { sites: undefined }), { 'keep-source': true }],
     [invited([PARIS], SECOND), {}],
+    [invited([PARIS], SECOND), { 'shared-address': '10.7.0.1' }],
+    [host(), { 'connect-sites': true, 'shared-address': 'fd07::1' }],
+    [
+      invited([PARIS], { sites: { ...OFFER, site: { ...SECOND.sites.site, shared_address: '10.7.0.1' } } }),
+      {},
+    ],
     [GATEWAY, { networks: '10.3.0.0/24' }],
     [invited([OWN, '192.168.0.0/16']), {}],
     [invited(['10.8.0.0/16', '10.9.0.0/24']), {}],
