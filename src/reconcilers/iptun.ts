@@ -15,6 +15,7 @@ import {
   carriesIpv6,
   type DesiredTunnels,
   guardedEntries,
+  hidesClients,
   marksOfServices,
   restingMarks,
 } from '../rules/tunnel/desired.ts';
@@ -179,6 +180,8 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       carriesIpv6(desired),
       kept.entries.map((one) => ({ ...one, classes: shapeOf(one.classes) })),
       kept.own,
+      kept.sites,
+      hidesClients(desired.tproxy),
     ]);
     if (compiled?.key !== key || compiled.values !== values) {
       const template = tunnelTemplate(

@@ -122,6 +122,8 @@ export const TIMED_SETS = {
 
   /** The tunnel that a connection came from, in case another program overwrites its mark. */
   tunnel_of_connection: ['tunnel', QUIET_MS, 'decrypted output prerouting remember', 'answers_only decrypted output prerouting relayed', MAX_FLOWS],
+  /** Connections whose last request is recent, so its tunnel works. The failover needs about as long to leave a dead one. */
+  recent_requests: ['tunnel', 2 * SECOND, 'decrypted remember', 'output prerouting transit', MAX_FLOWS],
   /** Expected answers, with the conntrack zone of their question. */
   zone: ['tunnel', QUIET_MS, 'expect leaving', 'track_ip*', MAX_FLOWS],
   /** Expected answers, with the tunnel that their question came from, or 0. */

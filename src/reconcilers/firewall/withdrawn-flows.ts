@@ -5,10 +5,13 @@ import type { DesiredAccess, DesiredFirewall } from '../../../projections/desire
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { IPPROTO_TCP } from '../../kernel/nft/expressions.ts';
+import { onwardNetworks } from '../../rules/access/chains.ts';
 import { withdrawnKeys, withdrawnSet } from '../../rules/access/withdrawn.ts';
 import { GUARD_TABLE } from '../../rules/guard/table.ts';
+import { WITH_OPENER } from '../../rules/shared/flow-keys.ts';
 import { FAMILIES } from '../../rules/shared/select.ts';
 import { LABEL, MARK } from '../../rules/state.ts';
+import { isHexIn } from '../../vocabulary/net/cidr.ts';
 
 /** In hex. */
 export interface HostAddresses {
@@ -69,10 +72,23 @@ export async function endWithdrawnFlows(
   const denies = (opening: Opening | undefined): boolean =>
     opening !== undefined && decidingRule(access, opening)?.action === 'deny';
 
+  const onward = onwardNetworks(desired);
+  /** A hub may have seen the reply first. The gateways at both ends know the opener, and end the flow. */
+  const mayBeAllowed = (flow: TrackedFlow): boolean =>
+    flow.labels.includes(LABEL.opener) &&
+    (flow.labels.includes(LABEL.tunneled) || !Object.values<number>(WITH_OPENER).includes(flow.protocol)) &&
+    isHexIn(onward, flow.destination) &&
+    isHexIn(access.listed, flow.source) &&
+    !denies({
+      source: flow.destination,
+      destination: flow.source,
+      traffic: { protocol: flow.protocol, port: flow.sourcePort },
+    });
+
   const expected: TrackedFlow[] = [];
   const isEnded = (flow: TrackedFlow): boolean => {
     if (flow.isExpected) expected.push(flow);
-    return !flow.isExpected && denies(openingOf(flow, desired, access, addresses));
+    return !flow.isExpected && denies(openingOf(flow, desired, access, addresses)) && !mayBeAllowed(flow);
   };
   const denied = [...(await flows.find(isEnded)), ...(await flows.find(isEnded, 'tcp'))];
   // No rule has judged a flow that a helper expected. It ends with the connections between its two hosts.

@@ -7,6 +7,9 @@
  *   access_arrival   a packet out of a tunnel, before destination NAT. It is dropped, because its entry has sent the refusal.
  *   access_client    a packet that a route takes, whether its service is carried or bypassed. Its sender gets an error.
  *   access_own       the same for this host's programs.
+ *
+ * When a flow changes its path, a hub may see a reply first (tunnel/site-flows.ts). It passes a packet that could answer an allowed
+ * connection on to the far site, whose gateway knows whether there is one.
  */
 
 import type { PolicyRule } from '../../../projections/access/policy.ts';
@@ -29,7 +32,9 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import type { Cidr } from '../../vocabulary/brand.ts';
 import { isHexIn } from '../../vocabulary/net/cidr.ts';
+import { networkIndex } from '../../vocabulary/net/network-index.ts';
 import { hooked } from '../hooks.ts';
+import { withoutOpener } from '../shared/flow-keys.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import {
   accept,
@@ -40,9 +45,10 @@ import {
   isHandedOver,
   peekInterface,
   staysOnLink,
+  toAnotherHost,
 } from '../shared/packets.ts';
 import { FAMILIES, ifRouted, peek } from '../shared/select.ts';
-import { outOfTunnel, segment, tcp } from '../shared/shortcuts.ts';
+import { otherThanTcp, outOfTunnel, segment, tcp } from '../shared/shortcuts.ts';
 import { tally, tallyMap } from '../shared/tally.ts';
 import { compileLookups, type Lookups, type Row } from './lookups.ts';
 import { ifWithdrawn, withdrawnSet } from './withdrawn.ts';
@@ -64,13 +70,14 @@ const refuse = goTo('access_refuse');
 const related = rule('a helper expects it', ...matchCtState('related'), accept);
 
 /** The ways in which a rule can match a sender. */
-type Kind = 'address' | 'peer' | 'site' | 'self';
+type Kind = 'address' | 'peer' | 'site' | 'self' | 'answer';
 
 /** `addresses`: those in hex with which the exits see this host's own programs. */
 function sendersOf(access: DesiredAccess, addresses: readonly string[]) {
   const isOwnSite = ({ origins }: PolicyRule) => access.site !== undefined && origins.includes(access.site);
   return {
     address: ({ sources }) => sources,
+    answer: ({ sources }) => sources,
     peer: ({ origins }) => {
       const named = new Set<string | undefined>(origins);
       return access.peers.flatMap(({ site, mark }) => (named.has(site) ? mark : []));
@@ -97,6 +104,8 @@ interface Judge {
   readonly name: string;
   readonly kinds: readonly Kind[];
   readonly allows: 'counted' | 'uncounted' | 'ignored';
+  /** The chain that judges a denied packet again. */
+  readonly appeal?: string;
 }
 
 const JUDGES: readonly Judge[] = [
@@ -105,6 +114,7 @@ const JUDGES: readonly Judge[] = [
   { name: 'access_other_own', kinds: ['address', 'site', 'self'], allows: 'counted' },
   { name: 'access_listed_arrival', kinds: ['address'], allows: 'uncounted' },
   { name: 'access_other_arrival', kinds: ['address', 'peer'], allows: 'uncounted' },
+  { name: 'access_answer', kinds: ['answer'], allows: 'uncounted', appeal: 'access_listed_arrival' },
   { name: 'access_forged', kinds: ['address', 'peer'], allows: 'ignored' },
 ];
 
@@ -115,17 +125,19 @@ function compileJudges(access: DesiredAccess, addresses: readonly string[]) {
     const lookups = senders.map(([kind, of]): [string, Lookups] => [
       kind,
       compileLookups(
-        `${action}${at}_${kind}`,
+        `${action}${at}_${kind === 'answer' ? 'address' : kind}`,
         run.map((one) => ({ ...one, senders: of(one) })),
+        kind === 'answer' ? 'answer' : 'packet',
       ),
     ]);
     return { action, lookups: new Map(lookups) };
   });
-  const rulesOf = ({ kinds, allows }: Judge): readonly NftRule[] =>
+  const rulesOf = ({ kinds, allows, appeal }: Judge): readonly NftRule[] =>
     runs.flatMap(({ action, lookups }) =>
       kinds
         .flatMap((kind) => lookups.get(kind)?.tests ?? [])
         .flatMap(({ name, family, match }) => {
+          if (action === 'deny' && appeal) return rule(name, ...peek(match, SPARE), goTo(appeal));
           // A full map of counts would end the rule, so the refusal is in a chain of its own.
           if (action === 'deny') return rule(name, ...match, storeMeta('mark'), goTo('access_denied'));
           if (allows === 'ignored') return [];
@@ -168,6 +180,13 @@ export const checkStateless: NftRule = rule(
   jumpTo('access_peer'),
 );
 
+/** The networks of other sites that a packet reaches from here only through their gateways, which apply the rules again. */
+export function onwardNetworks({ guarded_networks }: DesiredFirewall): readonly Cidr[] {
+  const { site, remote = [], bypasses = [] } = guarded_networks ?? {};
+  const { overlaps } = networkIndex(bypasses.flatMap(({ cidr, is_reply }) => (is_reply ? cidr : [])));
+  return site ? remote.filter((cidr) => !overlaps(cidr)) : [];
+}
+
 /** The guard has the maps of the routes and of the services' interfaces. */
 export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, addresses: readonly string[]) {
   const { classes, services } = desired;
@@ -181,6 +200,17 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
     'access_granted',
     limited.flatMap(({ mark, limited_to = [] }) => limited_to.map((cidr) => ({ cidr, tunnel: mark }))),
   );
+  const onward = networkSets(
+    'access_onward',
+    onwardNetworks(desired).map((cidr) => ({ cidr })),
+  );
+  const toOtherSite = onward
+    .lookups('dest')
+    .map(({ name, match }) =>
+      rule(`its destination is in ${name}`, ...match, ...toAnotherHost, goTo('access_onward')),
+    );
+  const fromListed = toOtherSite.length > 0 ? 'access_from_site' : 'access_listed_arrival';
+  const asRequest = rule('it opens a connection', goTo('access_listed_arrival'));
   const hasInterfaces = services.some(({ interface_name }) => interface_name !== null);
   const bySource = (name: string, ifListed: string, otherwise: string): NftChain => ({
     name,
@@ -235,13 +265,23 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
       rules: [
         related,
         ...ifWithdrawn(refuse),
-        ...granted.ifSource(goTo('access_listed_arrival')),
+        ...granted.ifSource(goTo(fromListed)),
         rule('a limited member', loadMeta('iifname'), lookupSet(LIMITED), goTo('access_by_limited')),
         rule('a full member', goTo('access_by_full')),
       ],
     },
     bySource('access_by_limited', 'access_forged', 'access_other_arrival'),
-    bySource('access_by_full', 'access_listed_arrival', 'access_other_arrival'),
+    bySource('access_by_full', fromListed, 'access_other_arrival'),
+    { name: 'access_from_site', rules: [...toOtherSite, asRequest] },
+    {
+      name: 'access_onward',
+      rules: [
+        rule('either end may send first', ...withoutOpener, goTo('access_answer')),
+        rule('an open connection', ...segment, goTo('access_answer')),
+        rule('an echo reply or an error', ...otherThanTcp, ...matchCtState('invalid'), goTo('access_answer')),
+        asRequest,
+      ],
+    },
     ...judges.chains,
     ...refusalChains,
   ];
@@ -249,6 +289,7 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
     ...judges.sets,
     ...listed.sets,
     ...granted.sets,
+    ...onward.sets,
     devicesSet(
       LIMITED,
       limited.map(({ mark }) => mark),

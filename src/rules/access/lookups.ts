@@ -31,6 +31,8 @@ import { networkSets } from '../shared/network-sets.ts';
 import { ADDRESSES, FAMILIES, loadAddress } from '../shared/select.ts';
 import { counterOf } from './counters.ts';
 
+type View = 'packet' | 'answer';
+
 /** A rule whose senders are networks, or the marks of tunnels. */
 export interface Row extends Pick<PolicyRule, 'key' | 'protocol' | 'ports' | 'destinations'> {
   readonly senders: readonly Cidr[] | readonly number[];
@@ -118,7 +120,12 @@ function trafficOf(row: Row, family: IpFamily): readonly (Part & { readonly read
   );
 }
 
-function sidesOf(row: Row, family: IpFamily, kinds: number): readonly [readonly Side[], readonly Side[]] {
+function sidesOf(
+  row: Row,
+  family: IpFamily,
+  kinds: number,
+  view: View,
+): readonly [readonly Side[], readonly Side[]] {
   const inFamily = (one: Cidr | number): boolean => typeof one === 'number' || familyOf(one) === family;
   const all = [[...row.senders].filter(inFamily), row.destinations.filter(inFamily)] as const;
   const isList = all.map((one) => new Set(one.map((each) => sideOf(each).shape)).size > MAX_LENGTHS);
@@ -126,7 +133,9 @@ function sidesOf(row: Row, family: IpFamily, kinds: number): readonly [readonly 
   for (const at of all[0].length > all[1].length ? ([0, 1] as const) : ([1, 0] as const))
     isList[at] ||= size() > MAX_ELEMENTS && all[at].length > 1 && typeof all[at][0] === 'string';
   const sides = (at: 0 | 1) =>
-    isList[at] ? [listOf(all[at] as Cidr[], family, at === 0 ? 'source' : 'dest')] : all[at].map(sideOf);
+    isList[at]
+      ? [listOf(all[at] as Cidr[], family, (at === 0) === (view === 'packet') ? 'source' : 'dest')]
+      : all[at].map(sideOf);
   return [sides(0), sides(1)];
 }
 
@@ -137,10 +146,10 @@ interface Shape {
   readonly reads: Reading | undefined;
 }
 
-function loadKey({ family, sender, destination, reads }: Shape): readonly NftExpression[] {
+function loadKey({ family, sender, destination, reads }: Shape, view: View): readonly NftExpression[] {
   const bytes = ADDRESSES[family].length;
   const address = (side: 'source' | 'dest', length: number, slot: number) => [
-    loadAddress(family, side, 'packet', slot),
+    loadAddress(family, side, view, slot),
     ...(length === bytes * 8 ? [] : [maskRegister(maskBytes(length, bytes), slot)]),
   ];
   const second = sender.length === undefined ? NAME_WORDS : bytes / 4;
@@ -149,7 +158,7 @@ function loadKey({ family, sender, destination, reads }: Shape): readonly NftExp
     ...(sender.length === undefined ? [loadMeta('iifname')] : address('source', sender.length, 0)),
     ...address('dest', destination.length ?? 0, second),
     ...(reads === undefined ? [] : [loadMeta('l4proto', third)]),
-    ...(typeof reads === 'number' ? [loadPayload('transport', 2, 2, third + 1)] : []),
+    ...(typeof reads === 'number' ? [loadPayload('transport', view === 'packet' ? 2 : 0, 2, third + 1)] : []),
     ...(typeof reads === 'number' && reads < 16
       ? [maskRegister(maskBytes(reads, 4).slice(0, 4), third + 1)]
       : []),
@@ -163,14 +172,17 @@ const keyTypesOf = ({ family, sender, reads }: Shape): NftSet['keyTypes'] => [
   ...(typeof reads === 'number' ? (['inet_service'] as const) : []),
 ];
 
-/** The names of the maps begin with `prefix`. Of two rules with the same key, the first is counted. */
-export function compileLookups(prefix: string, rows: readonly Row[]): Lookups {
+/**
+ * The names of the maps begin with `prefix`. Of two rules with the same key, the first is counted. With `answer`, the tests match
+ * the replies to the rules' connections, and use the same maps.
+ */
+export function compileLookups(prefix: string, rows: readonly Row[], view: View = 'packet'): Lookups {
   const maps = new Map<string, Shape & { readonly elements: Map<string, NftElement> }>();
   for (const family of FAMILIES)
     for (const row of rows) {
       const data = hostWord(counterOf(row.key));
       const kinds = trafficOf(row, family);
-      const [senders, destinations] = sidesOf(row, family, kinds.length);
+      const [senders, destinations] = sidesOf(row, family, kinds.length, view);
       for (const sender of senders)
         for (const destination of destinations)
           for (const { shape, key: rest, reads } of kinds) {
@@ -191,7 +203,13 @@ export function compileLookups(prefix: string, rows: readonly Row[]): Lookups {
         (map.destination.tests ?? [[]]).map((destination) => ({
           name,
           family: map.family,
-          match: [...matchFamily(map.family), ...source, ...destination, ...loadKey(map), lookupMap(name)],
+          match: [
+            ...matchFamily(map.family),
+            ...source,
+            ...destination,
+            ...loadKey(map, view),
+            lookupMap(name),
+          ],
         })),
       ),
     ),

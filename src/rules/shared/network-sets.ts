@@ -1,5 +1,6 @@
 import type { IpFamily, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
+  hostWord,
   interfaceNameBytes,
   loadMeta,
   lookupSet,
@@ -13,11 +14,17 @@ import { addressHex, familyOf, prefixLength } from '../../vocabulary/net/cidr.ts
 import { deviceName } from './devices.ts';
 import { ADDRESSES, type ClassHead, loadAddress, type View } from './select.ts';
 
-/** One set for each family and prefix length, because a hub may have a thousand sites. `ifSource` gives one rule for each. */
+/**
+ * One set for each family and prefix length, because a hub may have a thousand sites. `ifSource` gives one rule for each.
+ * A member with a tunnel matches the packets that came out of it, or with `mark` those that are marked for it.
+ */
 export function networkSets(
   name: string,
   members: readonly { readonly cidr: Cidr; readonly tunnel?: number }[],
+  tunnelBy: 'ifname' | 'mark' = 'ifname',
 ) {
+  const tunnelKey = (mark: number) =>
+    tunnelBy === 'mark' ? hostWord(mark) : interfaceNameBytes(deviceName(mark));
   const groups = [
     ...Map.groupBy(members, ({ cidr }) => `${name}_${familyOf(cidr)}_${prefixLength(cidr)}`),
   ].map(([set, all]) => {
@@ -28,16 +35,12 @@ export function networkSets(
       ...matchFamily(family),
       loadAddress(family, side, view),
       maskRegister(maskBytes(prefixLength(cidr), length)),
-      ...(tunnel === undefined ? [] : [loadMeta('iifname', length / 4)]),
+      ...(tunnel === undefined ? [] : [loadMeta(tunnelBy === 'mark' ? 'mark' : 'iifname', length / 4)]),
     ];
     const key = keyAt('source');
-    const keyTypes: NftSet['keyTypes'] = [
-      `${family}_addr`,
-      ...(tunnel === undefined ? [] : (['ifname'] as const)),
-    ];
+    const keyTypes: NftSet['keyTypes'] = [`${family}_addr`, ...(tunnel === undefined ? [] : [tunnelBy])];
     const elements = all.map((one) => ({
-      key:
-        addressHex(one.cidr) + (one.tunnel === undefined ? '' : interfaceNameBytes(deviceName(one.tunnel))),
+      key: addressHex(one.cidr) + (one.tunnel === undefined ? '' : tunnelKey(one.tunnel)),
     }));
     return { set: { name: set, keyTypes, elements }, family, key, keyAt, match: [...key, lookupSet(set)] };
   });
@@ -59,10 +62,12 @@ export function networkSets(
       groups.flatMap(({ set, keyAt }) =>
         set.name === `${name}_${family}_${dest_length}` ? [...keyAt('dest', view), notInSet(set.name)] : [],
       ),
-    ifSource: (then: NftExpression): readonly NftRule[] =>
-      groups.map(({ set, match }) => ({
+    ifSource: (then: NftExpression, view?: View): readonly NftRule[] =>
+      groups.map(({ set, keyAt }) => ({
         comment: `its source is in ${set.name}`,
-        expressions: [...match, then],
+        expressions: [...keyAt('source', view), lookupSet(set.name), then],
       })),
   };
 }
+
+export type NetworkSets = ReturnType<typeof networkSets>;

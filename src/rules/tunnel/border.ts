@@ -160,10 +160,11 @@ const markForSourceChecks: readonly NftRule[] = [
   },
 ];
 
-/** `checkSource`: the rules of kept-sources.ts. */
+/** `checkSource`: the rules of kept-sources.ts. `admitStateless`: those of site-flows.ts. */
 export const borderChains = (
   { exact, classes, sites }: Permits,
   checkSource: readonly NftRule[],
+  admitStateless: readonly NftRule[],
   shortcuts: readonly NftRule[],
 ): readonly NftChain[] => [
   {
@@ -171,8 +172,9 @@ export const borderChains = (
     rules: [
       { comment: 'out of no tunnel', expressions: [...matchInputInterface(DEVICES, '!='), accept] },
       ...shortcuts,
-      admitConnection,
       ...markForSourceChecks,
+      ...admitStateless,
+      admitConnection,
       {
         comment: 'it answers a tunnel',
         expressions: [...isReply, ...matchCtLabel(LABEL.opener), goTo('relayed')],

@@ -20,6 +20,10 @@ export const exitsIpv6 = ({ exits, routes }: DesiredTproxy): boolean =>
       has_interface || routes.get(peer_id)?.some((one) => one.family === 'ipv6'),
   );
 
+/** Whether a service without `keep_source` exits here. Only the clients of such services can have the same address. */
+export const hidesClients = ({ exits }: DesiredTproxy): boolean =>
+  exits.some(({ kept_sources }) => !kept_sources);
+
 /** Whether any service may carry IPv6. */
 export const carriesIpv6 = ({ firewall, tproxy, iptun }: DesiredTunnels): boolean =>
   entersIpv6(firewall) ||

@@ -7,7 +7,7 @@ import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts'
 import { expandShared } from '../../../projections/desired/site-routes.ts';
 import type { Masquerade } from '../../engines/tproxy/contract.ts';
 import type { Address, IpFamily, TrackedFlow } from '../../kernel/contract.ts';
-import { hexOfAddress } from '../../kernel/rt/cidr.ts';
+import { hexOfAddress, textOfAddress } from '../../kernel/rt/cidr.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { Cidr } from '../../vocabulary/brand.ts';
 import { familyOf } from '../../vocabulary/net/cidr.ts';
@@ -15,6 +15,7 @@ import { networkIndex } from '../../vocabulary/net/network-index.ts';
 import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import { deviceName } from '../shared/devices.ts';
 import { type ClassHead, className } from '../shared/select.ts';
+import { LABEL } from '../state.ts';
 import type { DesiredTunnels } from './desired.ts';
 import { type KeptEntry, type KeptSources, keptValue } from './kept-sources.ts';
 
@@ -86,7 +87,7 @@ export function createKeptPlan() {
   }));
 
   return function* (
-    { iptun, tproxy }: DesiredTunnels,
+    { iptun, tproxy, firewall }: DesiredTunnels,
     addresses: readonly Address[],
     masquerades = NO_MASQUERADES,
   ): Work<KeptPlan> {
@@ -110,16 +111,30 @@ export function createKeptPlan() {
       const rest = services.find(({ has_interface }) => has_interface);
       entries.push({ mark, networks, classes, keepsRest: !isMixed || rest?.kept_sources !== undefined });
     }
-    return { entries, own: own(tproxy.entries, iptun, addresses, masquerades), values };
+    const { site, remote: sites } = firewall.guarded_networks ?? {};
+    return {
+      entries,
+      own: own(tproxy.entries, iptun, addresses, masquerades),
+      ...(site && sites && { sites }),
+      values,
+    };
   };
 }
 
-/** The result tells whether a flow out of a tunnel belongs to a service with `keep_source`, as the rules do. */
+/**
+ * The result tells whether a flow out of a tunnel belongs to a service with `keep_source`, as the rules do. A flow outlasts its
+ * tunnel while another one may show its client.
+ */
 export function keptFlows({ entries, values }: KeptPlan): (flow: TrackedFlow) => boolean {
   const byMark = new Map(entries.map((entry) => [entry.mark, entry]));
+  let granted: ReturnType<typeof networkIndex> | undefined;
   return (flow) => {
     const entry = byMark.get(flow.mark);
-    if (entry === undefined) return false;
+    if (entry === undefined) {
+      if (!flow.labels.includes(LABEL.kept)) return false;
+      granted ??= networkIndex(entries.flatMap(({ networks }) => networks));
+      return granted.covers(`${textOfAddress(flow.source)}/${flow.source.length * 4}`);
+    }
     // Plain routes are cut into pieces here too.
     const classes = entry.classes.map((one) => ({ ...one, narrowed: true as const }));
     const route = findRoute(classes, flow.source, flow.destination, flow);

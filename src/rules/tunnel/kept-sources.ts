@@ -61,6 +61,8 @@ export interface KeptSources<Class = ClassHead> {
     /** This host's address in the networks that it may show, in hex. */
     readonly addresses: Partial<Record<IpFamily, string>>;
   };
+  /** On a gateway: the networks of the other sites. */
+  readonly sites?: readonly Cidr[];
   /** `keptValue` of each service that exits here. */
   readonly values: ReadonlyMap<ServiceId, string>;
 }
@@ -205,6 +207,9 @@ export function compileKeptSources(
       ...atExit(...exitChains(entries, granted, otherAnswers)),
       ...atEntry(...entryChains(own, [granted, shown], classes)),
     ],
+    /** The networks that each tunnel may show, and those that this host may show. */
+    clients: granted,
+    shown,
     /** A packet of a known flow that passes one of these tests needs no rule of `border`. */
     granted: entries.length > 0 ? granted.matches : [[]],
     border: atExit<NftRule>({ comment: 'its source', expressions: [jumpTo('keeps_source')] }),

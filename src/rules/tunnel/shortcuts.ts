@@ -48,6 +48,7 @@ import {
 import { LABEL, MARK } from '../state.ts';
 import { markWayBack } from './border.ts';
 import { probeRules, strikeOut, strikeOutRequest } from './drop-probes.ts';
+import type { SiteFlows } from './site-flows.ts';
 import { PAIRS } from './twins.ts';
 import { expectDatagram, forgetQuestion, keepCopy, restoreCopy, trackDatagram } from './way-back.ts';
 
@@ -86,12 +87,29 @@ interface Choices {
   readonly onward: readonly NftRule[];
   /** For a packet that arrives on the interface of a service. */
   readonly arrivals: readonly NftRule[];
+  readonly sites: SiteFlows;
 }
 
 /** For prerouting. `decrypted` comes first there, and `fromSite` behind the rule for TCP. */
-export function choiceShortcuts({ isEntry, isExit, onward, arrivals }: Choices) {
+export function choiceShortcuts({ isEntry, isExit, onward, arrivals, sites }: Choices) {
   const delivered = [...isOurs, ...unmark, onward.length > 0 ? goTo('onward') : accept];
   const unmarked = [...fromSite, ...notOurs];
+  const reply = (comment: string, when: readonly NftExpression[], chain: string) =>
+    shortcut(comment, [
+      ...isReply,
+      ...isEstablished,
+      ...exited,
+      ...udp,
+      ...matchCtStatus({ expected: false }),
+      ...unmarked,
+      ...restoreCopy,
+      ...keepCopy,
+      ...matchCtKind(MARK.tunnel),
+      ...when,
+      loadCt('mark'),
+      storeMeta('mark'),
+      goTo(chain),
+    ]);
   const chains: readonly NftChain[] = [
     {
       name: 'decrypted',
@@ -107,6 +125,7 @@ export function choiceShortcuts({ isEntry, isExit, onward, arrivals }: Choices) 
                 loadMeta('iifname', 1),
                 lookupSet(PAIRS),
                 ...keepCopy,
+                ...sites.noteRequest,
                 ...delivered,
               ]),
             ]
@@ -130,6 +149,13 @@ export function choiceShortcuts({ isEntry, isExit, onward, arrivals }: Choices) 
       rules: [toLinkLocal, ...arrivals, ...byFamily, ...probeRules(matchKind(MARK.tunnel))],
     },
     { name: 'reply_to_tunnel', rules: [...forgetQuestion, ...probeRules()] },
+    {
+      name: 'reply_to_site',
+      rules: [
+        { comment: 'its next hop', expressions: [jumpTo('late_reply')] },
+        { comment: 'into the tunnel', expressions: [goTo('reply_to_tunnel')] },
+      ],
+    },
   ];
   return {
     chains,
@@ -148,24 +174,8 @@ export function choiceShortcuts({ isEntry, isExit, onward, arrivals }: Choices) 
             ]),
           ]
         : []),
-      ...(isExit
-        ? [
-            shortcut('a reply to a tunnel', [
-              ...isReply,
-              ...isEstablished,
-              ...exited,
-              ...udp,
-              ...matchCtStatus({ expected: false }),
-              ...unmarked,
-              ...restoreCopy,
-              ...keepCopy,
-              ...matchCtKind(MARK.tunnel),
-              loadCt('mark'),
-              storeMeta('mark'),
-              goTo('reply_to_tunnel'),
-            ]),
-          ]
-        : []),
+      ...(isExit ? [reply('a reply to a tunnel', sites.isRecent, 'reply_to_tunnel')] : []),
+      ...(sites.noteRequest.length > 0 ? [reply('a reply to a silent client', [], 'reply_to_site')] : []),
     ],
   };
 }

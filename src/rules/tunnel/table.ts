@@ -66,6 +66,7 @@ import {
   carriesIpv6,
   type DesiredTunnels,
   guardedEntries,
+  hidesClients,
   marksOfServices,
   restingMarks,
 } from './desired.ts';
@@ -77,6 +78,7 @@ import { checkOpener, openerChains, openerSets } from './openers.ts';
 import { earlyChains, lateChains } from './outer-chains.ts';
 import type { Permits } from './permits.ts';
 import { borderShortcuts, choiceShortcuts, leavingShortcuts } from './shortcuts.ts';
+import { compileSiteFlows, type SiteFlows } from './site-flows.ts';
 import { beforeQueueChain, postroutingChain } from './source-nat.ts';
 import { keptRules, TRANSIT, transitChain, transitSet } from './transit.ts';
 import { compileTwins, keepTwinsApart, PAIRS, TUNNELS } from './twins.ts';
@@ -99,7 +101,8 @@ import {
  *
  *   border       a peer's packet must answer a flow, or have a route that permits it (border.ts).
  *   prerouting   out of a tunnel: a connection remembers the tunnel (way-back.ts), and nothing more is decided.
- *                An answer goes the way its connection came: into that tunnel, or directly. What a route or an arrival
+ *                An answer goes the way its connection came: into that tunnel, or directly. Between sites it may take the route
+ *                instead (site-flows.ts). What a route or an arrival
  *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
  *   first_packet keeps an answer from opening an entry in conntrack (openers.ts).
@@ -154,8 +157,18 @@ export function tunnelTemplate(
   const isEntry = desired.firewall.services.length > 0;
   const isExit = desired.tproxy.exits.length > 0;
   const capturesTcp = isCapturing(desired.firewall);
+  const sources = compileKeptSources(kept, classes, otherAnswers);
+  const sites = compileSiteFlows(kept, sources, classes, tunnels);
   const twins =
-    tunnels.length > 1 && isExit ? compileTwins(interfaces.length > 0 ? [] : classes, ctZones) : undefined;
+    tunnels.length > 1 && isExit
+      ? compileTwins({
+          classes: interfaces.length > 0 ? [] : classes,
+          clients: sources.clients,
+          owned: kept.entries.flatMap(({ networks }) => networks),
+          hidesClients: hidesClients(desired.tproxy),
+          hasZones: ctZones,
+        })
+      : undefined;
   const isHub = twins !== undefined && desired.firewall.services.length > 0;
   if (isHub) sets.push(transitSet(tunnels));
   const guarded = guardedEntries(desired);
@@ -169,11 +182,16 @@ export function tunnelTemplate(
     ...keptRules(one, view),
     ...(resting.length > 0 ? [ifResting(describeClass(one), peekClass(one, view), bypass)] : []),
   ];
-  const sources = compileKeptSources(kept, classes, otherAnswers);
   const hasIpv6 = carriesIpv6(desired);
   const arrivals = interfaces.length > 0 ? [arrival] : [];
   const [beforeNote, behindNote] = [twins ? keepTwinsApart : [], isHub ? throughHub : []];
-  const choices = choiceShortcuts({ isEntry, isExit, arrivals, onward: [...beforeNote, ...behindNote] });
+  const choices = choiceShortcuts({
+    isEntry,
+    isExit,
+    arrivals,
+    sites,
+    onward: [...beforeNote, ...behindNote],
+  });
   const leaving = leavingShortcuts({
     families: familiesWith(hasIpv6),
     isEntry,
@@ -194,9 +212,10 @@ export function tunnelTemplate(
   });
   const chains = [
     ...earlyChains(isExit, capturesTcp),
-    ...borderChains(permits, sources.border, borderShortcuts(sources.granted)),
+    ...borderChains(permits, sources.border, sites.admitStateless, borderShortcuts(sources.granted)),
     ...sources.chains,
-    preroutingChain(capturesTcp, isExit, isGuarded, choices, trials !== undefined),
+    ...sites.chains,
+    preroutingChain(capturesTcp, isExit, isGuarded, choices, sites, trials !== undefined),
     ...choices.chains,
     ...openerChains(classes, isExit),
     ...connections.chains,
@@ -206,9 +225,9 @@ export function tunnelTemplate(
     claimedChain(desired.firewall.services.every(({ on_failure }) => on_failure === 'direct')),
     unseenAnswerChain,
     ...(twins?.chains ?? []),
-    ...(isHub ? [transitChain] : []),
-    outputChain(isHub, isGuarded, isEntry),
-    ...wayBackChains(classes, isExit, ctZones),
+    ...(isHub ? [transitChain(sites)] : []),
+    outputChain(isHub, isGuarded, isEntry, sites),
+    ...wayBackChains(classes, isExit, ctZones, sites.noteRequest),
     ...probeChains,
     ...lateChains(isExit, capturesTcp, sources.onward, leaving.rules),
     ...leaving.chains,
@@ -225,6 +244,7 @@ export function tunnelTemplate(
       ...wayBackSets,
       ...borderSets(permits),
       ...sources.sets,
+      ...sites.sets,
       ...openerSets,
       ...probeSets,
       ...connections.sets,
@@ -240,7 +260,7 @@ export function tunnelTemplate(
 const cameByTunnel = matchCtKind(MARK.tunnel);
 const fromTunnel = matchInputInterface(DEVICES);
 
-const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
+const answers = ({ returnReply }: SiteFlows, sent: readonly NftExpression[] = []): readonly NftRule[] => [
   {
     // It is addressed to the client, but the socket is here. Path MTU discovery depends on it.
     comment: 'an error for a transparent dial of the TCP engine',
@@ -255,10 +275,7 @@ const answers = (sent: readonly NftExpression[] = []): readonly NftRule[] => [
       accept,
     ],
   },
-  {
-    comment: 'answers to what came out of a tunnel',
-    expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), ...sent, probe],
-  },
+  ...returnReply('answers to what came out of a tunnel', [...sent, probe]),
   { comment: 'answers go the way their connection came', expressions: [...isReply, accept] },
   answerUntracked,
   { comment: 'untracked answers to a tunnel', expressions: [...matchKind(MARK.tunnel), ...sent, probe] },
@@ -269,6 +286,7 @@ const preroutingChain = (
   isExit: boolean,
   isGuarded: boolean,
   shortcuts: ReturnType<typeof choiceShortcuts>,
+  sites: SiteFlows,
   hasTrials: boolean,
 ): NftChain => ({
   ...hooked('tunnel', 'prerouting'),
@@ -293,12 +311,13 @@ const preroutingChain = (
         goTo('choose'),
       ],
     },
+    ...sites.carryStateless,
     onlyTunneled,
     dropRestoredMark,
     ...recallTunnel,
     { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('arrived')] },
     ...(isGuarded ? followParent() : []),
-    ...answers(),
+    ...answers(sites),
     ...leaveTunnel,
     { comment: 'a question', expressions: [goTo('choose')] },
   ],
@@ -383,7 +402,7 @@ const ownQuestions = (isHub: boolean): readonly NftRule[] => [
   { comment: 'claimed by a route', expressions: [...matchKind(MARK.tunnel), ...markSent, probe] },
 ];
 
-const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean): NftChain => ({
+const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean, sites: SiteFlows): NftChain => ({
   ...hooked('tunnel', 'output'),
   rules: [
     { comment: 'TCP of the relay', expressions: [...ofRelay, accept] },
@@ -395,7 +414,7 @@ const outputChain = (isHub: boolean, isGuarded: boolean, isEntry: boolean): NftC
     dropRestoredMark,
     ...recallTunnel,
     ...(isGuarded ? followParent(markSent) : []),
-    ...answers(markSent),
+    ...answers(sites, markSent),
     ...(isEntry ? ownQuestions(isHub) : []),
   ],
 });

@@ -2,8 +2,8 @@
  * The rules of a hub: a packet out of one tunnel that matches a route goes into that route's tunnel, with its client's address.
  * src/desired-state/hub.ts has the same rules for TCP. Pure.
  *
- * The conntrack mark names the tunnel that the flow came from. A packet without conntrack is not carried on, because its answers
- * would not find the way back.
+ * The conntrack mark names the tunnel that the flow came from. A packet without conntrack is not carried on here, because its answers
+ * would not find the way back. Between two sites they do (site-flows.ts).
  */
 
 import type { NftChain, NftRule, NftSet } from '../../kernel/contract.ts';
@@ -17,7 +17,6 @@ import {
   matchCtStatus,
   setCtLabel,
   setMark,
-  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import {
@@ -42,6 +41,7 @@ import {
 } from '../shared/select.ts';
 import { notIntoTunnel, outOfTunnel } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
+import type { SiteFlows } from './site-flows.ts';
 
 export const TRANSIT = 'transit';
 /** Each tunnel's mark twice. */
@@ -56,13 +56,10 @@ export const transitSet = (tunnels: readonly number[]): NftSet => ({
 });
 
 /** For a packet out of a tunnel, and for this host's error about the answer to one. It accepts every packet. */
-export const transitChain: NftChain = {
+export const transitChain = ({ returnReply }: SiteFlows): NftChain => ({
   name: TRANSIT,
   rules: [
-    {
-      comment: 'answers return to the first tunnel',
-      expressions: [...isReply, ...cameByTunnel, loadCt('mark'), storeMeta('mark'), accept],
-    },
+    ...returnReply('answers return to the first tunnel', [accept]),
     { comment: 'answers to this site', expressions: [...isReply, accept] },
     redirected,
     ...onLinkOnly,
@@ -87,7 +84,7 @@ export const transitChain: NftChain = {
     },
     { comment: 'decided', expressions: [accept] },
   ],
-};
+});
 
 /**
  * For postrouting at any exit, which may have been a hub. NAT is decided with the first packet of a flow. So a flow whose next tunnel

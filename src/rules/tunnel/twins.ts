@@ -1,7 +1,10 @@
 /**
  * Keeps the flows of two sites apart when both use one address. Pure.
  *
- * The first tunnel to use an address holds it, and its flows stay in conntrack's default zone. They can therefore move between the
+ * An address in the client networks of a service with `keep_source` has an owner. It is the same client in every tunnel that may
+ * show it, and a twin in all others.
+ *
+ * The first tunnel to use any other address holds it, and its flows stay in conntrack's default zone. They can therefore move between the
  * tunnel and the direct path. The same address in another tunnel is a twin, and its flows get that tunnel's zone. The zone covers only
  * the original direction, so NAT gives each flow its own port and the answers need no zone.
  */
@@ -23,8 +26,10 @@ import {
   storeOriginalZone,
   verdict,
 } from '../../kernel/nft/expressions.ts';
+import type { Cidr } from '../../vocabulary/brand.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
+import { type NetworkSets, networkSets } from '../shared/network-sets.ts';
 import { accept, isOriginal, isReply, matchCtKind, notAnError } from '../shared/packets.ts';
 import {
   ADDRESSES,
@@ -55,8 +60,7 @@ const loadClient = (family: IpFamily, view?: View): readonly NftExpression[] => 
   loadMeta('iifname', ADDRESSES[family].length / 4),
 ];
 
-const zoneRules = (family: IpFamily): readonly NftRule[] => [
-  ...ifIcmpError(family, [goTo('zone_of_error')]),
+const zoneRules = (family: IpFamily, owned: NetworkSets): readonly NftRule[] => [
   {
     comment: `a twin, ${family}`,
     expressions: [
@@ -68,6 +72,13 @@ const zoneRules = (family: IpFamily): readonly NftRule[] => [
       accept,
     ],
   },
+  ...owned
+    .lookups('source')
+    .filter((one) => one.family === family)
+    .map(({ name, match }) => ({
+      comment: `another site owns the address, ${name}`,
+      expressions: [...match, ...enterZone, ...loadClient(family), renewInSet(`twins_${family}`), accept],
+    })),
   {
     comment: `another tunnel holds the address, ${family}`,
     expressions: [
@@ -140,26 +151,58 @@ export const keepTwinsApart: readonly NftRule[] = [
   { comment: 'whose answer', expressions: [...isReply, ...notAnError, jumpTo('asked')] },
 ];
 
-/** `classes` decide the tunnel of each flow that enters here. Without zones, the later of two equal flows is dropped. */
-export const compileTwins = (
-  classes: readonly ClassHead[],
-  hasZones: boolean,
-): Pick<NftTable, 'sets' | 'chains'> => ({
-  sets: FAMILIES.flatMap(setsOf),
-  chains: [
+interface Twins {
+  /** They decide the tunnel of each flow that enters here. */
+  readonly classes: readonly ClassHead[];
+  /** The networks that each tunnel may show. */
+  readonly clients: NetworkSets;
+  /** All of those networks. */
+  readonly owned: readonly Cidr[];
+  /** Otherwise the border admits only the requests of `clients`. */
+  readonly hidesClients: boolean;
+  /** Without zones, the later of two equal flows is dropped. */
+  readonly hasZones: boolean;
+}
+
+export function compileTwins(twins: Twins): Pick<NftTable, 'sets' | 'chains'> {
+  const { classes, clients, hidesClients, hasZones } = twins;
+  const answers = lookupsOf(classes).flatMap(answerRules);
+  const asked = { name: 'asked', rules: answers.length > 0 ? [...clients.ifSource(back), ...answers] : [] };
+  if (!hidesClients) return { sets: [], chains: [{ name: 'hold', rules: [] }, asked] };
+  const owned = networkSets(
+    'owned',
+    [...new Set(twins.owned)].map((cidr) => ({ cidr })),
+  );
+  const zoneChains = [
     {
       ...hooked('tunnel', 'before_conntrack'),
       rules: [{ comment: 'out of a tunnel', expressions: [...matchInputInterface(DEVICES), goTo('zones')] }],
     },
-    { name: 'zones', rules: hasZones ? FAMILIES.flatMap(zoneRules) : [] },
+    {
+      name: 'zones',
+      rules: [
+        ...FAMILIES.flatMap((family) => ifIcmpError(family, [goTo('zone_of_error')])),
+        ...clients.ifSource(accept),
+        ...FAMILIES.flatMap((family) => zoneRules(family, owned)),
+      ],
+    },
     {
       name: 'zone_of_error',
-      rules: (hasZones ? FAMILIES : []).map((family) => ({
-        comment: `about the answer to a twin, ${family}`,
-        expressions: [...loadClient(family, 'quote'), lookupSet(`twins_${family}`), ...enterZone],
-      })),
+      rules: [
+        ...clients.ifSource(accept, 'quote'),
+        ...FAMILIES.map((family) => ({
+          comment: `about the answer to a twin, ${family}`,
+          expressions: [...loadClient(family, 'quote'), lookupSet(`twins_${family}`), ...enterZone],
+        })),
+      ],
     },
-    { name: 'hold', rules: holdRules(hasZones) },
-    { name: 'asked', rules: lookupsOf(classes).flatMap(answerRules) },
-  ],
-});
+  ];
+  return {
+    sets: [...FAMILIES.flatMap(setsOf), ...owned.sets],
+    chains: [
+      ...(hasZones ? zoneChains : []),
+      { name: 'hold', rules: [...clients.ifSource(back), ...holdRules(hasZones)] },
+      asked,
+    ],
+  };
+}

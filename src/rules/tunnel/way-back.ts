@@ -339,6 +339,7 @@ export const wayBackChains = (
   classes: readonly ClassHead[],
   isExit: boolean,
   hasZones: boolean,
+  noteRequest: readonly NftExpression[],
 ): readonly NftChain[] => [
   ...(isExit ? repliedChains(classes) : []),
   {
@@ -372,6 +373,7 @@ export const wayBackChains = (
       },
       { comment: 'in the mark', expressions: [loadMeta('iifname'), lookupMap(TUNNELS), storeCtMark()] },
       { comment: 'in the copy', expressions: [...setCtLabel(LABEL.opener), ...keepCopy] },
+      ...(noteRequest.length > 0 ? [{ comment: 'the tunnel works', expressions: noteRequest }] : []),
     ],
   },
   ...FORMS.map(({ family, key, match, name }) => ({

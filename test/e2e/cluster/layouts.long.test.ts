@@ -1,14 +1,13 @@
 /**
  * Connected sites with a standby hub and a direct link, on real hosts. Every site keeps its addresses, so all calls have fixed ports.
- *
- * A call that changes its path still gets another port, and falls silent. The schedules `open-*.json` show that, and fail. So do
- * most drawn schedules, which is why their seeds come from CLUSTER_SEEDS, and not from the soak.
+ * With CLUSTER_SEEDS, it draws its schedules.
  */
 import t from 'tap';
 import type { Plan } from '../../cluster/contract.ts';
 import { LAYOUT_STEPS } from '../../cluster/layout-steps.ts';
 import { between } from '../../cluster/site-workloads.ts';
 import { STEPS } from '../../cluster/steps.ts';
+import { storedNames } from '../../cluster/stored.ts';
 import { drawn, stored, testSchedules } from './life.ts';
 
 const lan = { paris: 1, hq: 3, rome: 5, dr: 6 };
@@ -33,6 +32,8 @@ const FAULTS = ['stop the agent', 'kill the agent', 'restart the agent', 'cut th
 const steps = { ...LAYOUT_STEPS, ...Object.fromEntries(FAULTS.map((name) => [name, STEPS[name]])) };
 
 const seeds = process.env['CLUSTER_SEEDS']?.split(',');
-const schedules = seeds?.map((seed) => drawn(Number(seed), plan, steps)) ?? stored(['steady-paths']);
+const schedules =
+  seeds?.map((seed) => drawn(Number(seed), plan, steps)) ??
+  stored(['steady-paths', ...storedNames('layouts-failed')]);
 t.setTimeout(900_000 * schedules.length);
 testSchedules(t, schedules, plan, steps);

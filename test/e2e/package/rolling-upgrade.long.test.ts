@@ -104,18 +104,17 @@ t.test(`a rolling upgrade from ${LAST_RELEASE}`, { timeout: 1_800_000 }, async (
   await eventually('a site without a rule reaches the port', async () => knocks().size >= 2);
 
   const flows = new Map<string, LabProcess>();
-  /**
-   * A restart moves these calls to their second path. The receiving gateway can then take the caller for a twin and change its port
-   * (src/rules/tunnel/twins.ts), which silences the call. Until that is fixed, the test only reports on them.
-   */
-  const movedCalls = new Map<string, LabProcess>();
+  /** A restart moves these calls to their second path, where a gateway of 1.11 may silence them. They count once both ends are upgraded. */
+  const movedCalls: { name: string; end: LabProcess; last: Site }[] = [];
   for (const [at, [caller, callee]] of PAIRS.entries())
     for (const [own, role, other] of [
       [callee, 'answer', caller],
       [caller, 'call', callee],
     ] as const) {
       const end = inLan(own, role, addressOf(other), String(5_000 + at));
-      (at === 0 ? flows : movedCalls).set(`the call from ${other} to ${own}`, end);
+      const name = `the call from ${other} to ${own}`;
+      if (at === 0) flows.set(name, end);
+      else movedCalls.push({ name, end, last: SITES.findLast((site) => site === own || site === other) });
     }
   async function goesOn(when: string): Promise<void> {
     await Promise.all(
@@ -191,6 +190,7 @@ t.test(`a rolling upgrade from ${LAST_RELEASE}`, { timeout: 1_800_000 }, async (
   for (const site of SITES) {
     await upgrades[site]();
     t.equal(await agentVersion(machines[site]), tree.version);
+    for (const { name, end, last } of movedCalls) if (last === site) flows.set(name, end);
     await goesOn(`after the upgrade of ${site}`);
   }
 
@@ -206,7 +206,7 @@ t.test(`a rolling upgrade from ${LAST_RELEASE}`, { timeout: 1_800_000 }, async (
   t.match(await hq.attempt(`${APT} ${RELEASED.deb}`), { code: 100, stdout: /does not support downgrades/ });
   t.strictSame([await agentPid(hq), await hq.sh('dpkg --verify arctic')], [hubPid, '']);
   await goesOn('in the upgraded cluster');
-  for (const [name, flow] of [...flows, ...movedCalls]) {
+  for (const [name, flow] of flows) {
     const times = [...flow.output().trim().split('\n').map(Number), Number(process.hrtime.bigint()) / 1e9];
     const pause = times.reduce((most, time, at) => Math.max(most, time - (times[at - 1] ?? time)), 0);
     note(`${name} paused for at most ${pause.toFixed(1)} s`);

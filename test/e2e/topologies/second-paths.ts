@@ -1,6 +1,6 @@
 /**
- * A standby hub and a direct link on real hosts, with drawn partial partitions. The witnesses are the addresses that servers see, and a
- * provider that counts private packets.
+ * A standby hub and a direct link on real hosts, with drawn partial partitions. The witnesses are the addresses that servers see, the
+ * records of phones, and a provider that counts private packets.
  */
 import type { Test } from 'tap';
 import { arcticCommand } from '../../../ops/lab/agent.ts';
@@ -10,6 +10,7 @@ import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { applied } from '../scenes/barrier.ts';
 import { sourceSeen } from '../scenes/source-echo.ts';
+import { ONE_WAY_RULES, startPhones } from './phones.ts';
 import { createSites, within } from './site.ts';
 
 const BRANCHES = ['a', 'b'];
@@ -38,18 +39,20 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
   const ordered = pairsAmong(names).flatMap((pair) => [pair, pair.toReversed()]);
   await s.call('hq', 'PUT', '/v1/cluster/admission', { invitation_required: true });
   for (const peer of BRANCHES) await s.call('hq', 'PUT', `/v1/peers/${s.idOf(peer)}`, { role: 'limited' });
+  const ipv6Of = (name: string) => lab.host(s.lanOf(name).host).address.ipv6.replace(/\w+$/, '/64');
   for (const name of names)
     await s.call('hq', 'POST', '/v1/sites', {
       name,
       gateway_ids: [s.idOf(name)],
-      networks: [s.lanOf(name).network],
+      networks: [s.lanOf(name).network, ipv6Of(name)],
     });
   await s.call('hq', 'POST', '/v1/sites/connect', { standby_hub: 'dr' });
+  for (const rule of ONE_WAY_RULES) await s.call('hq', 'POST', '/v1/access-rules', rule);
   await applied(s.members);
   const lans = names.map((name) => s.lanOf(name).network).join();
   await lab.exec('core', [
     'nft',
-    `table inet provider { chain lans { type filter hook forward priority -10; ip daddr { ${lans} } counter drop; }; }`,
+    `table inet provider { chain lans { type filter hook forward priority -10; ip daddr { ${lans} } goto plain; ip6 daddr { ${names.map(ipv6Of)} } goto plain; }; chain plain { counter drop; }; }`,
   ]);
   const calls = new Map(
     ordered.map(([from, to]) => [
@@ -113,7 +116,7 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
       (
         await lab.exec(s.lanOf('a').host, ['python3', '-S', '-c', CONNECT, s.lanOf('b').address])
       ).stdout.trim();
-    const rule = { action: 'deny', from: ['a'], to: ['b'], protocol: 'tcp' };
+    const rule = { action: 'deny', from: ['a'], to: ['b'], protocol: 'tcp', ports: '7000' };
     const { key } = await s.call(member, 'POST', '/v1/access-rules', rule);
     await t.resolves(
       within('the rule refuses', async () => (await connect()) === 'ECONNREFUSED'),
@@ -122,17 +125,40 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
     await s.call(member, 'DELETE', `/v1/access-rules/${key}`);
   }
 
+  const takes = (exit: string, ...services: string[]) =>
+    Promise.all(
+      services.map((name) =>
+        within(`${name} takes ${exit}`, async () => (await exitOf(name.split('-')[0], name)) === exit),
+      ),
+    );
+
   await carriesWithout();
+  // A gateway of 1.11 changes the port of a flow that moves.
+  const phones = release ? undefined : await startPhones(t, s);
   await carriesWithout(['a', 'hq']);
+  await phones?.goOn('when a loses the hub');
   await carriesWithout(['a', 'hq'], ['b', 'hq'], ['dr', 'hq']);
+  await phones?.goOn('without the hub');
   await holdsRule('dr', 'on the standby');
   await carriesWithout();
-  await t.resolves(
-    within('a returns', async () => (await exitOf('a', 'a-hq')) === 'hq'),
-    'a branch returns to the hub',
-  );
+  await t.resolves(takes('hq', 'a-hq', 'b-hq'), 'the branches return to the hub');
+  await phones?.goOn('when the hub returns');
 
   t.strictSame(await s.complaints('hq'), []);
+
+  for (const isCut of phones ? [false, true] : []) {
+    await s.arctic('hq', 'sites', 'link', 'a', 'b');
+    await Promise.all([takes('b', 'a-b'), takes('a', 'b-a')]);
+    await phones.goOn('over a new link');
+    if (isCut) {
+      await cut(['a', 'b']);
+      await phones.goOn('when the link fails');
+    }
+    await s.arctic('hq', 'sites', 'unlink', 'a', 'b');
+    await applied(s.members);
+    await phones.goOn('when the link is removed');
+  }
+  await phones?.stop();
 
   await cut(['a', 'b']);
   t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /stays on the hub/ });

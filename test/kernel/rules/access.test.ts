@@ -14,6 +14,7 @@ const many = (site: number) => [
   `fd0${site}::/64`,
 ];
 const SITES = { hq: ['10.0.0.0/24', 'fd00::/64'], paris: many(1), rome: many(2) };
+const { hq: OWN, ...BRANCHES } = SITES;
 const ADDRESSES = [
   '10.0.0.2',
   '10.0.0.200',
@@ -59,10 +60,15 @@ function passes(rules, [arrival, source, destination, port]): boolean {
   return !rules.some(matches('deny')) || (!isForged && rules.some(matches('allow')));
 }
 
+/** The hub may see a reply before its request. The far gateway then decides. */
+function mayAnswer(rules, [arrival, source, destination], sourcePort: number): boolean {
+  const back = Object.keys(ARRIVALS).find((one) => ARRIVALS[one] === siteOf(destination));
+  return ![arrival, back].includes('lan0') && passes(rules, [back, destination, source, sourcePort]);
+}
+
 /** Every service of the hub and the branches takes all traffic, and none keeps addresses, so only the rules stop a packet. */
 function hub(t) {
-  const { hq, ...branches } = SITES;
-  const host = offices(hq, branches)(t);
+  const host = offices(OWN, BRANCHES)(t);
   const routes = ['0.0.0.0/0', '::/0'].map((dest_cidr) => ({ priority: 1, dest_cidr }));
   for (const { id } of host.views.services.list())
     host.given({ type: 'service.keep_source_set', entity: id, data: { keep_source: false } });
@@ -86,8 +92,11 @@ const WITNESS = `table inet witness { set seen { type inet_service; flags dynami
   chain first { type filter hook prerouting priority -500; udp dport 9 add @seen { udp sport } drop; }
   chain last { type filter hook prerouting priority 0; add @seen { udp sport } drop; }; }`;
 
-for (const seed of seeds('1-2'))
-  await t.test(`seed ${seed}`, async (t) => {
+for (const [seed, isSites] of seeds('1-2').flatMap((one) => [
+  [one, false],
+  [one, true],
+]))
+  await t.test(`seed ${seed}${isSites ? ', connected sites' : ''}`, async (t) => {
     const random = seededRandom(seed);
     const pick = (list) => list[Math.floor(random.fraction() * list.length)];
     const kinds = [
@@ -105,20 +114,24 @@ for (const seed of seeds('1-2'))
     // Its lists are too long for the maps.
     rules.push({ action: 'deny', from: ['branches'], to: ['branches'], ports: '4096' });
     const spaces = await makeSpaces(t, ...Object.keys(ARRIVALS));
-    const { gateway, kernel } = await makeGateway(t, withRules(hub, rules), async (gateway) => {
-      for (const [at, name] of Object.keys(ARRIVALS).entries()) {
-        const addresses = (host) => [`192.0.${at}.${host}/24`, `2001:db8:${at}::${host}/64`];
-        await joinByVeth(
-          { netns: gateway, name, addresses: addresses(1) },
-          { netns: spaces[at], name: 'eth0', addresses: addresses(2) },
-        );
-        await spaces[at].exec(
-          'sh',
-          '-ec',
-          `for to in 192.0.${at}.1 2001:db8:${at}::1; do ip route add default via $to; ip neigh replace $to dev eth0 lladdr ${(await gateway.exec('ip', '-br', 'link', 'show', name)).split(/\s+/)[2]}; done`,
-        );
-      }
-    });
+    const { gateway, kernel } = await makeGateway(
+      t,
+      withRules(isSites ? offices(OWN, BRANCHES) : hub, rules),
+      async (gateway) => {
+        for (const [at, name] of Object.keys(ARRIVALS).entries()) {
+          const addresses = (host) => [`192.0.${at}.${host}/24`, `2001:db8:${at}::${host}/64`];
+          await joinByVeth(
+            { netns: gateway, name, addresses: addresses(1) },
+            { netns: spaces[at], name: 'eth0', addresses: addresses(2) },
+          );
+          await spaces[at].exec(
+            'sh',
+            '-ec',
+            `for to in 192.0.${at}.1 2001:db8:${at}::1; do ip route add default via $to; ip neigh replace $to dev eth0 lladdr ${(await gateway.exec('ip', '-br', 'link', 'show', name)).split(/\s+/)[2]}; done`,
+          );
+        }
+      },
+    );
     await endOpenerTest(kernel);
     await gateway.exec('nft', WITNESS);
     const packets = Array.from({ length: 1_500 }, () => [
@@ -130,6 +143,7 @@ for (const seed of seeds('1-2'))
       ([arrival, source, destination]) =>
         source.includes(':') === destination.includes(':') &&
         source !== destination &&
+        (!isSites || (siteOf(source) === ARRIVALS[arrival] && siteOf(destination))) &&
         // No route takes the traffic within a site, and no tunnel brings it.
         (arrival !== 'lan0' ||
           (siteOf(destination) !== 'hq' && [undefined, 'hq'].includes(siteOf(source)))) &&
@@ -144,10 +158,10 @@ for (const seed of seeds('1-2'))
       seen =
         (await gateway.exec('nft', 'list set inet witness seen')).split('elements')[1]?.match(/\d+/g) ?? [];
 
-    const wrong = packets.filter(
-      (packet, at) => seen.includes(String(40_000 + at)) !== passes(rules, packet),
-    );
-    const passing = packets.filter((packet) => passes(rules, packet)).length;
+    const isRight = (packet, at) =>
+      passes(rules, packet) || (isSites && mayAnswer(rules, packet, 40_000 + at));
+    const wrong = packets.filter((packet, at) => seen.includes(String(40_000 + at)) !== isRight(packet, at));
+    const passing = packets.filter(isRight).length;
     t.same(wrong.map(String).slice(0, 10), [], `${passing} of ${packets.length} packets pass`, {
       rules: rules.map((one) => Object.values(one).join(' ')),
     });
