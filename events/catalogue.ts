@@ -101,6 +101,7 @@ import {
   RouteSiteAdded,
   RouteUpdated,
   ServiceChosenFlowsReset,
+  ServiceConnectionSet,
 } from './catalogue/route.ts';
 import {
   ServiceClassSet,
@@ -129,6 +130,7 @@ import {
   SiteLinkSet,
   SiteLocalNetworksSet,
   SiteNetworks,
+  SiteServicesRetired,
   SiteStandbyHubSet,
   SiteUpdated,
 } from './catalogue/site.ts';
@@ -336,6 +338,12 @@ export const CATALOGUE = {
   ),
   'site.standby_hub_set': row('config', 1, SiteStandbyHubSet, 'The standby hub of the sites was set.'),
   'site.link_set': row('config', 1, SiteLinkSet, 'Two branches were linked directly, or unlinked.'),
+  'site.services_retired': row(
+    'config',
+    1,
+    SiteServicesRetired,
+    'The table of sites took the place of the stored services between them.',
+  ),
   'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added.'),
   'access.rule_deleted': row('config', 1, AccessRuleDeleted, 'An access rule was deleted.'),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
@@ -346,7 +354,13 @@ export const CATALOGUE = {
     'config',
     1,
     ServiceSiteLinkSet,
-    'A service was marked as the one that connects a branch and the hub, or lost that mark.',
+    'Version 1.11 marked a service as the one that connects a branch and the hub, or removed that mark.',
+  ),
+  'service.connection_set': row(
+    'config',
+    1,
+    ServiceConnectionSet,
+    "A connection between two sites took over a service's ID and settings.",
   ),
   'service.keep_source_set': row(
     'config',

@@ -26,9 +26,11 @@ import { SiteCredentials } from './folds/site-credentials.ts';
 import { Sites } from './folds/sites.ts';
 import type { Stamp } from './folds/stamp.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
+import { type Connections, NO_CONNECTIONS } from './sites/connections.ts';
 import { sitesView } from './sites/view.ts';
+import { withConnections } from './sites/with-connections.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshots/snapshot-codec.ts';
-import type { PeerView, RolesView, SitesView, Views } from './views.ts';
+import type { PeerView, RolesView, SitesView, StoredServices, Views } from './views.ts';
 
 export { VIEW_NAMES, type ViewName };
 
@@ -42,7 +44,7 @@ export interface Touched {
 }
 
 /** Raise when the meaning of the fold changes; snapshots of another meaning are then not used. */
-const REVISION = 17;
+const REVISION = 18;
 /**
  * Version of the fold as it stands in snapshots: its revision and the events and settings it understands, because an event
  * of a newer version is passed over until an upgrade, and has to be folded then.
@@ -89,7 +91,13 @@ interface Dump {
  */
 export class Fold implements Views {
   readonly peers: Peers;
-  readonly services: Services;
+  readonly #services = new Services();
+  readonly stored: { readonly services: Services; readonly routes: RouteReader } & StoredServices;
+  readonly services: Views['services'];
+  readonly routes: Views['routes'];
+  readonly connections: Views['connections'];
+  /** As of the last `takeTouched`. */
+  #announced: Connections = NO_CONNECTIONS;
   readonly siteRecords = new Sites();
   readonly access = new AccessRules();
   readonly #routes: Routes;
@@ -117,7 +125,6 @@ export class Fold implements Views {
     this.#roles = new Roles(claims);
     this.trusts = trusts;
     this.#licenses = new Licenses(trusts);
-    this.services = new Services();
     this.#routes = new Routes((service) => this.services.get(service) !== undefined);
     this.credentials = this.#sites.at(undefined);
     this.peers = new Peers(() => ({
@@ -127,6 +134,19 @@ export class Fold implements Views {
       reachOf: (peer) => this.#roles.standing.terms.get(peer)?.reach,
       hasSite: (id) => this.siteRecords.has(id),
     }));
+    const storedRoutes = (): RouteReader => this.#frozen ?? this.#routes;
+    this.stored = {
+      services: this.#services,
+      get routes() {
+        return storedRoutes();
+      },
+      records: () => this.#services.records(),
+    };
+    const { stored, sites, peers } = this;
+    const joined = withConnections({ stored, sites, peers, hasTable: () => this.siteRecords.hasTable });
+    this.services = joined.services;
+    this.routes = joined.routes;
+    this.connections = joined.connections;
   }
 
   cluster = (): ReturnType<Views['cluster']> => this.#cluster.view();
@@ -143,10 +163,16 @@ export class Fold implements Views {
   };
   /** Every event about a site renews the list of peers too. */
   readonly #sitesOf = memoLast((peers: readonly PeerView[]) =>
-    sitesView(this.siteRecords.records(), this.siteRecords.layout(), peers, this.siteRecords.blocked(), {
-      nameOf: (id) => this.siteRecords.history(id)?.registers.values.name,
-      hasHad: (peer) => this.peers.history(peer)?.registers.stamps.site_id !== undefined,
-    }),
+    sitesView(
+      this.siteRecords.records(),
+      { layout: this.siteRecords.layout(), hasTable: this.siteRecords.hasTable },
+      peers,
+      this.siteRecords.blocked(),
+      {
+        nameOf: (id) => this.siteRecords.history(id)?.registers.values.name,
+        hasHad: (peer) => this.peers.history(peer)?.registers.stamps.site_id !== undefined,
+      },
+    ),
   );
   sites = (): SitesView => this.#sitesOf(this.peers.list());
   accessRules = (): ReturnType<Views['accessRules']> => this.access.list();
@@ -154,10 +180,6 @@ export class Fold implements Views {
   credentialsAt = (local: PeerId): Views['credentials'] => this.#sites.at(local);
   license = (): ReturnType<Views['license']> => this.#licenses.inForce();
   untrustedLicense = (): ReturnType<Views['untrustedLicense']> => this.#licenses.untrusted();
-
-  get routes(): RouteReader {
-    return this.#frozen ?? this.#routes;
-  }
 
   /** Every fork that is known, with the number its origin's history ends before. */
   get forks(): Forks {
@@ -285,7 +307,7 @@ export class Fold implements Views {
         touched.views.add('routes');
       }
     } else if (entity.startsWith('svc_')) {
-      this.services.apply(event, stamp);
+      this.#services.apply(event, stamp);
       touched?.services.add(entity as ServiceId);
       touched?.views.add('services');
       // Routes appear and vanish with their service.
@@ -338,6 +360,14 @@ export class Fold implements Views {
   takeTouched(): Touched {
     const touched = this.#touched ?? nothingTouched();
     this.#touched = nothingTouched();
+    const [was, is] = [this.#announced, this.connections()];
+    this.#announced = is;
+    for (const [id, one] of was === is ? [] : [...was.byId, ...is.byId]) {
+      if (was.byId.get(id) === is.byId.get(id)) continue;
+      touched.views.add('services').add('routes');
+      touched.services.add(id);
+      for (const { key } of one.routes) touched.routes.add(key);
+    }
     return touched;
   }
 
@@ -357,9 +387,9 @@ export class Fold implements Views {
       case 'peers':
         return this.peers.digest();
       case 'services':
-        return this.services.digest();
+        return this.#services.digest();
       case 'routes':
-        return this.#frozen?.digest ?? this.#routes.digest(this.services.list().map((service) => service.id));
+        return this.#frozen?.digest ?? this.#routes.digest(this.#routedServices());
       case 'credentials':
         return this.#credentials.digest();
       case 'license':
@@ -367,6 +397,10 @@ export class Fold implements Views {
       case 'cluster':
         return this.#cluster.digest();
     }
+  }
+
+  #routedServices(): ReadonlySet<ServiceId> {
+    return new Set([...this.#services.list().map(({ id }) => id), ...this.connections().byId.keys()]);
   }
 
   /** Everything, registers and tombstones included, as bytes for a snapshot. */
@@ -386,7 +420,7 @@ export class Fold implements Views {
       refusals: [...this.#roles.refusals],
       seen: [...this.#seen].map(([origin, set]) => [origin, set.ranges] as const),
       peers: this.peers.dump(stamps),
-      services: this.services.dump(stamps),
+      services: this.#services.dump(stamps),
       credentials: this.#credentials.dump(stamps),
       sites: this.#sites.dump(stamps),
       siteRecords: this.siteRecords.dump(),
@@ -415,7 +449,7 @@ export class Fold implements Views {
     for (const [origin, refusals] of dump.refusals) fold.#roles.refusals.set(origin, refusals);
     for (const [origin, seq] of dump.skipped) fold.#skipped.set(origin, seq);
     for (const [origin, ranges] of dump.seen) fold.#seen.set(origin, new SequenceSet(ranges));
-    fold.services.load(dump.services, stamps);
+    fold.#services.load(dump.services, stamps);
     fold.peers.load(dump.peers, stamps);
     fold.#credentials.load(dump.credentials, stamps);
     fold.#sites.load(dump.sites, stamps);

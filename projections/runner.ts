@@ -150,6 +150,10 @@ class Runner implements Projections {
       accessNumbers: () => fold().accessNumbers(),
       license: () => fold().license(),
       untrustedLicense: () => fold().untrustedLicense(),
+      connections: () => fold().connections(),
+      get stored() {
+        return fold().stored;
+      },
       peers: collection(() => fold().peers),
       services: collection(() => fold().services),
       credentials: collection(() => fold().credentialsAt(options.localPeer)),
@@ -437,7 +441,8 @@ class Runner implements Projections {
         one.site_id && exceptsSites(one.agent_version),
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
-    return JSON.stringify([peers, this.#fold.sites().layout, this.#fold.sites().blocked, rules]);
+    const { layout, blocked, hasTable } = this.#fold.sites();
+    return JSON.stringify([peers, layout, blocked, hasTable, rules]);
   }
 
   #memoised(name: ProjectionName, make: () => string): string {

@@ -1,3 +1,4 @@
+import type { EventData } from '../events/catalogue.ts';
 import type { Signed, Standing } from '../events/roles/standing.ts';
 import type { AccessTerms } from '../src/vocabulary/access.ts';
 import type {
@@ -20,6 +21,7 @@ import type { ServiceSettings } from '../src/vocabulary/service-settings.ts';
 import type { AddedSiteSettings } from '../src/vocabulary/site-settings.ts';
 import type { BranchReach } from '../src/vocabulary/sites.ts';
 import type { Refusals } from './folds/roles.ts';
+import type { Connections } from './sites/connections.ts';
 
 /**
  * The read side: what the cluster is believed to be, as folded from the log. Rows are immutable; a change makes a new row.
@@ -67,12 +69,35 @@ export interface PeerView extends PeerSettings {
 
 export interface ServiceView extends ServiceSettings {
   readonly id: ServiceId;
-  /** Marks a site's own service with its far side. Read it with sites/links.ts. Not part of the digest. */
+  /** Set if it is a connection between two sites, which follows from their table (sites/connections.ts). */
+  readonly connects?: { readonly site_id: SiteId; readonly to_site_id: SiteId };
+  /** The mark that 1.11 stored on such a connection (sites/stored-connections.ts). Not part of the digest. */
   readonly site_link?: string | null;
   readonly created_at: string;
   readonly updated_at: string;
   readonly created_hlc: Hlc;
   readonly version: number;
+}
+
+/** The stored facts of a service ID that belongs to a connection between two sites, or may come to. */
+export interface ConnectionRecord {
+  /** Has a name only if an operator chose it after the binding. */
+  readonly settings: Partial<ServiceSettings>;
+  /** `order` sorts as the events do. */
+  readonly binding?: EventData['service.connection_set'] & { readonly order: string };
+  readonly isDeleted?: true;
+  readonly version: number;
+  readonly updated_at?: string;
+  /** Only if an event has created a service with this ID. */
+  readonly created_hlc?: Hlc;
+}
+
+/** The services and routes as events have written them. */
+export interface StoredServices {
+  readonly services: Collection<ServiceId, ServiceView>;
+  readonly routes: RouteCollection;
+  /** The same map until a record changes. */
+  records(): ReadonlyMap<ServiceId, ConnectionRecord>;
 }
 
 /** Only a narrowed route has a choice. Older agents do not know such a route, so it is not part of the digest. */
@@ -87,6 +112,10 @@ export interface RouteView extends Partial<Choice>, AddedRouteSettings<never> {
   /** In place of the network of that side. Read the traffic of such a route with sites/matches.ts. */
   readonly source_site_id?: string;
   readonly dest_site_id?: string;
+  /** It follows from the table of sites, and no command changes it. */
+  readonly is_derived?: true;
+  /** Only in a match at a gateway: the prefix length of the narrowest network of a site that contains its destination. */
+  readonly site_length?: number;
   readonly created_at: string;
   readonly created_hlc: Hlc;
   readonly version: number;
@@ -128,6 +157,8 @@ export interface SitesView {
   readonly all: readonly SiteView[];
   /** Undefined unless the sites are connected through a hub. */
   readonly layout: SiteLayout | undefined;
+  /** False until `site.services_retired`: stored services then connect the sites, as in 1.11. */
+  readonly hasTable: boolean;
   /** Sorted. */
   readonly blocked: readonly BlockedNetwork[];
   get(id: string | undefined): SiteView | undefined;
@@ -273,6 +304,9 @@ export interface Views {
   readonly peers: Collection<PeerId, PeerView>;
   readonly services: Collection<ServiceId, ServiceView>;
   readonly routes: RouteCollection;
+  /** `services` and `routes` have those of `stored` that operators made, and those of `connections`. */
+  readonly stored: StoredServices;
+  readonly connections: () => Connections;
   readonly credentials: Collection<ClientId, CredentialView>;
 }
 

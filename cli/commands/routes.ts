@@ -20,7 +20,6 @@ import type { Column } from '../output/output.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { routeNotes } from '../text/local-networks.ts';
-import { narrowingNote } from '../text/narrowing-note.ts';
 import { hasSite, sideText } from '../text/route-sides.ts';
 import { noteShortcutByHand } from './site-links.ts';
 
@@ -182,8 +181,6 @@ export const update: Run = async (context, input) => {
     body,
     query: flowEffect(input),
   } as const;
-  const advice = await narrowingNote(client, service, route, body);
-  if (advice !== undefined) context.terminal.note(advice);
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const row = await client.put(change.path, change);
   await context.output.either(row, () => context.output.renderTable([row], routeColumns));

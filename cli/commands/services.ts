@@ -45,17 +45,20 @@ export const list: Run = async (context, input) => {
     target_peer_id: target === undefined ? undefined : await peerId(target, client),
     requires_interface: input.toggle('requires-interface'),
   };
-  const rows = await (context.output.format === 'table'
+  const all = await (context.output.format === 'table'
     ? briefServices(client, query)
     : client.list('/v1/services', 'services', query));
+  const rows = input.toggle('all') ? all : all.filter(({ connects }) => connects === undefined);
   if (source === undefined && target === undefined && input.toggle('requires-interface') === undefined)
     rememberNames(
       context.configPath,
       'service',
-      rows.map((row) => show(row, 'name')),
+      all.map((row) => show(row, 'name')),
     );
   const checked = await askEntries<BriefService>(context, client, rows);
   await context.output.table(checked.rows, columns(rows, checked.names), 'No services.');
+  if (rows.length < all.length && context.output.format === 'table')
+    context.terminal.note("For the connections between sites, run 'arctic sites list', or add --all.");
   return EXIT.success;
 };
 

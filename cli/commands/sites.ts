@@ -142,7 +142,7 @@ const show = ({ output }: Context, site: Site) =>
     ...(site.shared_address === null ? [] : [['Shared Address', site.shared_address] as const]),
     ...(site.services.length === 0
       ? []
-      : [['Services', site.services.map(({ name }) => name).join(', ')] as const]),
+      : [['Connections', site.services.map(({ name }) => name).join(', ')] as const]),
     ['State', stateText(site)],
   ]);
 

@@ -4,10 +4,11 @@ import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-setting
 import { mapPeers, type SettingField } from '../../src/vocabulary/service-settings.ts';
 import { changedIn } from '../../src/vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { RuleState } from './access/spec.ts';
-import { farSideOf, placeIn, withNarrowing } from './sites/spec.ts';
+import { placeIn, withNarrowing } from './sites/spec.ts';
 import type { PeerSpec, RouteSpec, ServiceSettings, SiteSpec } from './spec.ts';
 import { routeSpecOf, settingsFrom } from './spec.ts';
 
@@ -26,8 +27,6 @@ export interface ClusterState {
 export interface SiteState extends SiteSpec {
   readonly id: string;
   readonly gateway_ids: readonly string[];
-  /** Ids of the services between this branch and the hub. */
-  readonly services: readonly string[];
 }
 
 export interface MemberState extends Omit<PeerSpec, 'shared_address'> {
@@ -72,6 +71,8 @@ export interface ServiceState extends ServiceSettings {
   readonly source_peer_id: string;
   readonly target_peer_id: string;
   readonly narrowed?: true;
+  /** Of a connection between two sites. `far` is the destination of its route. */
+  readonly connects?: NonNullable<Service['connects']> & { readonly far: string };
   readonly routes: readonly RouteState[];
 }
 
@@ -133,7 +134,6 @@ export function readState(
       shared_address,
       networks,
       ...changedIn(ADDED_SITE_SETTINGS, site),
-      services: site.services.map((one) => one.id),
     }),
   );
   return {
@@ -143,14 +143,18 @@ export function readState(
       listed && {
         blocked: listed.blocked_networks as readonly object[] as BlockedNetwork[],
       }),
-    services: services
-      .map((row) => readService(row, names))
-      .map((one) => withNarrowing(one, farSideOf(one, sites ?? []))),
+    services: services.map(({ connects, ...row }) => {
+      const service = readService(row, names);
+      if (connects === undefined) return service;
+      const { to_site_id: to } = connects;
+      const far = to === listed?.layout?.hub_id ? ALL_SITES : (siteNames.get(to) ?? to);
+      return { ...withNarrowing(service, far), connects: { ...connects, far } };
+    }),
   };
 }
 
 /** A service as both the API and a replayed projection have it. */
-export type ServiceRow = Pick<Service, 'id' | SettingField> & {
+export type ServiceRow = Pick<Service, 'id' | 'connects' | SettingField> & {
   /** Only in a projection. */
   readonly site_link?: string;
   readonly routes: readonly (Pick<Route, Exclude<keyof RouteState, 'created_at'>> &

@@ -120,11 +120,7 @@ export function withSites({ spec, left }: Exported, present: readonly SiteSpec[]
   const implied = new Set<ServiceSpec>();
   for (const link of linksOf(sites).filter(({ exits }) => exits.length > 0)) {
     const [service, second] = spec.services.filter((one) => servesLink(link, one));
-    if (service === undefined)
-      warnings.push(
-        `the service from '${link.entry}' to site '${link.to}' is missing, and applying this file creates it`,
-      );
-    else if (!second && isDeepStrictEqual(serviceData(service), serviceData(linkService(link))))
+    if (service && !second && isDeepStrictEqual(serviceData(service), serviceData(linkService(link))))
       implied.add(service);
   }
   return {

@@ -11,7 +11,7 @@ function withMatches({ sites }: Plan, services: readonly ServiceSpec[]): readonl
   const view = viewOf(sites?.after ?? []);
   return services.map((service) => ({
     ...service,
-    routes: service.routes.flatMap((route) => matchesIn(view, service.source_peer, route)),
+    routes: matchesIn(view, service.source_peer, service.routes),
   }));
 }
 

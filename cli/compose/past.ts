@@ -49,7 +49,8 @@ const KEPT_TYPES = ['peer.admitted', 'peer.left', 'peer.removed'] as const;
 export interface PastState extends PastSites {
   readonly peers: readonly Pick<MemberState, 'id' | PeerField>[];
   readonly services: readonly Omit<ServiceRow, 'routes'>[];
-  readonly routes: readonly (Omit<Route, 'created_at' | 'version'> & Readonly<RouteSites>)[];
+  readonly routes: readonly (Omit<Route, 'created_at' | 'version'> &
+    Readonly<RouteSites & { is_derived?: true }>)[];
 }
 
 export type Change = Pick<ListedEvent, 'position' | 'correlation_id' | 'entity' | 'type'> & {
@@ -179,17 +180,23 @@ export function wantedPast(
       const now = current.get(row.id);
       const then = readService({ ...row, routes: [] }, names);
       const written = SERVICE_FIELDS.filter(({ field }) => !isDeepStrictEqual(then[field], now?.[field]));
-      for (const id of written.flatMap(({ setting }) => peersIn(setting, row[setting.field])))
+      // The ends of a connection follow from the sites.
+      for (const id of (row.connects ? [] : written).flatMap(({ setting }) =>
+        peersIn(setting, row[setting.field]),
+      ))
         if (!names.has(id))
           throw new Failure(
             EXIT.general,
             `service '${service.name}' cannot be restored: its peer ${id} is no longer a member. ` +
               'Nothing was changed.',
           );
-      return withNarrowing(service, row.site_link && (siteNames.get(row.site_link) ?? row.site_link));
+      const own = past.routes.find((one) => one.service_id === row.id && one.is_derived);
+      const far = row.connects ? (own?.dest_site_id ?? '') : row.site_link;
+      if (far == null) return service;
+      return { ...withNarrowing(service, siteNames.get(far) ?? far), isConnection: true };
     });
   const present = state.services
-    .filter(({ id }) => !isTouched(id))
+    .filter(({ id, connects }) => !isTouched(id) && connects === undefined)
     .map(
       (service): WantedService => ({
         ...service,

@@ -163,7 +163,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
         return {
           kind: 'create_service',
           ...serviceBody(step.service),
-          ...(step.service.narrowed && { connects_sites: true }),
+          ...(step.service.isConnection && { connects_sites: true }),
           ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeSpecOf) }),
         };
       case 'add routes': {

@@ -4,7 +4,6 @@ import { stillProtected, withBlocked } from '../../projections/effect/blocked.ts
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
 import { blockedAfter } from '../../projections/sites/blocked.ts';
-import { isForInternet } from '../../projections/sites/internet.ts';
 import type { SitesView } from '../../projections/views.ts';
 import { atOnce } from '../../src/scheduling/slices.ts';
 import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
@@ -76,9 +75,7 @@ function routingFrom(
   const byId = new Map(
     services.map(({ id, source_peer_id, routes }) => [
       id,
-      routes.some((route) => hasSite(route) || isForInternet(route))
-        ? routes.flatMap((route) => matchesIn(view, members.get(source_peer_id) ?? source_peer_id, route))
-        : routes,
+      matchesIn(view, members.get(source_peer_id) ?? source_peer_id, routes),
     ]),
   );
   const routing = routingOf({
@@ -95,7 +92,7 @@ function routingFrom(
 /** The states before and after a plan. A new peer or service has its name for an id. Pure. */
 export function routingsOf(
   state: ClusterState,
-  { changes, sites, access = [] }: Plan,
+  { changes, sites, access = [], implied = [] }: Plan,
 ): readonly [Routing, Routing] {
   const members = new Map(state.members.map(({ id, name }) => [id, name]));
   const later = new Map(members);
@@ -158,7 +155,8 @@ export function routingsOf(
     ]);
   }
   const after = new Map<string, Service>(before.map((service) => [service.id, service]));
-  const services = changes.flatMap((change) => (change.kind === 'service' ? change : []));
+  // The implied change of a listed connection comes last, because it has the whole difference.
+  const services = [...changes, ...implied].flatMap((change) => (change.kind === 'service' ? change : []));
   // In the order of `stepsOf`, which decides between new routes of equal rank.
   for (const change of services)
     if (change.action === 'remove') after.delete(change.service.id);

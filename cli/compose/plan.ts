@@ -9,7 +9,7 @@ import { Failure } from '../failure.ts';
 import { hasSite } from '../text/route-sides.ts';
 import { type AccessChange, type AccessRequest, type PlannedRule, planAccess } from './access/plan.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState, SiteState } from './cluster-state.ts';
-import { deriveLinks, keepLinks } from './sites/links.ts';
+import { planConnections } from './sites/connections.ts';
 import { isSameValue, planSites, type SiteChange, type SitePlan, type WantedSite } from './sites/plan.ts';
 import { sitesNamedBy, withSitesRenamed } from './sites/spec.ts';
 import {
@@ -108,6 +108,8 @@ export interface Plan {
   /** The peers and sites whose networks may be overlapped. */
   readonly covers?: readonly string[];
   readonly changes: readonly Change[];
+  /** The changes of the connections between sites, most of which the agent derives. */
+  readonly implied?: readonly Change[];
   /** What a person should know before saying yes; errors with --strict. */
   readonly warnings: readonly string[];
 }
@@ -130,7 +132,7 @@ export interface PlanRequest {
   readonly removableSite?: (site: SiteState) => boolean;
   /** Undefined: no access rule is wanted or unwanted. */
   readonly access?: AccessRequest | undefined;
-  /** A past state has all of its services, so none follows from the sites. */
+  /** A rollback: nothing is completed or warned about, as it would be for a file. */
   readonly isPast?: true;
   readonly state: ClusterState;
   /** By name of the peer in the file. */
@@ -158,29 +160,28 @@ export function planChanges(request: PlanRequest): Plan {
     const { client_networks: _, ...gateway } = peer;
     return planPeer(siteOf(peer, sites) ? gateway : peer, members.get(peer.name), request.contacts);
   });
-  const current = state.services.map((service) => ({
+  const listed = state.services.map((service) => ({
     ...service,
+    ...(service.connects && {
+      connects: { ...service.connects, far: sites.renamed.get(service.connects.far) ?? service.connects.far },
+    }),
     ...withPeersRenamed(service, renamed),
     routes: withSitesRenamed(service.routes, sites.renamed),
   }));
-  const { services, removable } = request.isPast
-    ? request
-    : (request.sites ? deriveLinks : keepLinks)(
-        request,
-        current,
-        sites,
-        state.members.map(({ name }) => nameOf(name)),
-      );
+  const differ = (service: WantedService, before: ServiceState | undefined) =>
+    planService(request.isPast ? service : withIpv6(service, before, request.services), before);
+  const connections = planConnections(request, listed, sites, differ);
+  const { wanted: services, current } = connections;
+  const removable = (service: ServiceState) =>
+    connections.displaced.has(service) || request.removable(service);
   const matched = matchServices(services, current, removable);
   const kept = new Set([...matched.values()].map(({ id }) => id));
   const extra = current.filter(({ id }) => !kept.has(id));
   const removed = extra.filter(removable);
-  const serviceChanges = services.flatMap((service) =>
-    planService(
-      request.isPast ? service : withIpv6(service, matched.get(service), services),
-      matched.get(service),
-    ),
-  );
+  const serviceChanges = [
+    ...connections.changes,
+    ...services.flatMap((service) => differ(service, matched.get(service))),
+  ];
   requireNamedSites(serviceChanges, sites);
   const access = planAccess(request.access, state.access ?? [], sites);
   return {
@@ -195,7 +196,9 @@ export function planChanges(request: PlanRequest): Plan {
         (service): Change => ({ kind: 'service', action: 'remove', name: service.name, service }),
       ),
     ],
+    ...(connections.implied.length > 0 && { implied: connections.implied }),
     warnings: [
+      ...connections.warnings,
       ...mergeWarnings(peerChanges, request),
       ...loopbackWarnings(peerChanges, request),
       ...replacedWarnings(members, request),

@@ -258,7 +258,9 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
         'To continue without those peers, add --ignore-unreachable.',
     );
   const added = plan.changes.filter(({ kind, action }) => kind === 'peer' && action === 'add').length;
-  const more = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'add').length;
+  const more = plan.changes.filter(
+    (one) => one.kind === 'service' && one.action === 'add' && !one.service.isConnection,
+  ).length;
   const fewer = plan.changes.filter(({ kind, action }) => kind === 'service' && action === 'remove').length;
   const bootstraps = plan.changes.some(
     (change) => change.kind === 'peer' && change.action === 'add' && change.contact.kind === 'bare',
@@ -268,7 +270,12 @@ export async function checkFeasible(prepared: Prepared): Promise<void> {
   const license =
     coordinator.kind === 'member' ? await coordinator.client.get('/v1/license') : (offered ?? {});
   requireRoom(license, 'max_nodes', state.members.length + added, 'peers');
-  requireRoom(license, 'max_services', state.services.length + more - fewer, 'services');
+  requireRoom(
+    license,
+    'max_services',
+    state.services.filter(({ connects }) => !connects).length + more - fewer,
+    'services',
+  );
 }
 
 function requireRoom(license: Row, cap: keyof License, wanted: number, what: string): void {

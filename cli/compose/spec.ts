@@ -87,6 +87,8 @@ export interface ServiceSpec extends ServiceSettings {
   readonly keepsFailureAction?: true;
   /** It connects a branch and the hub, without a route to the whole far side. */
   readonly narrowed?: true;
+  /** It is a connection between two sites, which the agent derives. */
+  readonly isConnection?: true;
 }
 
 /** Only a narrowed route has a choice. An added setting is absent if the file or the agent does not say. */

@@ -3,17 +3,16 @@
 import type { Finding } from '../../src/health/contract.ts';
 import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
-import { asFullMember, asOperator, on } from '../../src/vocabulary/remedy.ts';
+import { asOperator } from '../../src/vocabulary/remedy.ts';
 import type { Service } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { patiently } from '../compose/patience.ts';
 import { Failure, toFailure } from '../failure.ts';
-import { shellWord } from '../output/shell-word.ts';
 import type { Plan, SitePlan, Work } from './answers.ts';
 import { untilTrue } from './background.ts';
 import { readSites, untilApplied } from './carry-out.ts';
 import { insideFault } from './checks.ts';
-import { lansOf, outsideLans } from './lans.ts';
+import { lansOf } from './lans.ts';
 import { diagnose } from './outcome.ts';
 import { dialedAddresses, siteStep } from './placement.ts';
 import { prove } from './prove.ts';
@@ -172,27 +171,6 @@ export async function findSiteOutcome(
       step,
     },
   };
-  if (own.state === 'not_connected') {
-    const steps = [
-      on(hub.gateways[0]?.name ?? hub.name, asFullMember('Create it again.', 'arctic sites connect')),
-    ];
-    return {
-      ...outcome,
-      obstacle: { text: `a service between ${own.name} and ${hub.name} is missing.`, steps },
-    };
-  }
-  const misplaced =
-    own.gateway_ids.length > 1 && own.shared_address && outsideLans(world, own.shared_address);
-  if (misplaced) {
-    const correction = asFullMember(
-      "Give the address that the site's hosts use as their router.",
-      `arctic sites update ${shellWord(own.name)} --shared-address ADDRESS`,
-    );
-    return {
-      ...outcome,
-      obstacle: { text: misplaced, steps: [on(hub.gateways[0]?.name ?? hub.name, correction)] },
-    };
-  }
   if (service === undefined) return outcome;
 
   const { id, name, target_peer_id: exitId } = service;

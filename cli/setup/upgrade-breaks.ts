@@ -2,10 +2,14 @@
 import type { LogReader } from '../../events/log/contract.ts';
 import { MIN_PEER_VERSION } from '../../events/release.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
-import { linkServices } from '../../projections/sites/links.ts';
+import {
+  connectionsIn,
+  missingConnections,
+  takesWholeSite,
+} from '../../projections/sites/stored-connections.ts';
+import { relaysOf } from '../../projections/sites/table.ts';
 import type { Views } from '../../projections/views.ts';
 import { outdatedMembers, versionsText } from '../../src/commands/release-gate.ts';
-import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 
 /** A monthly job still counts as a client. */
@@ -38,15 +42,37 @@ function plainClients({ log, now, hasCertificate }: UpgradeFacts): string | unde
 }
 
 function narrowedSites({ log, views }: UpgradeFacts): readonly string[] {
-  return linkServices(views)
+  return connectionsIn(views)
     .filter(({ service }) => service.source_peer_id === log.origin && service.on_failure === 'reject')
-    .filter(({ routes }) =>
-      routes.every((one) => isNarrowed(one) || (one.source_cidr ?? one.source_site_id) != null),
-    )
+    .filter(({ routes }) => !routes.some(takesWholeSite))
     .map(
       ({ service: { name } }) =>
-        `Service ${name} carries only a part of its site's traffic, and this host would keep the rest off the default route. If that route leads to the other site, add a specific route for it.`,
+        `Service ${name} carries only a part of its site's traffic, and this host would keep the rest off the default route. If that route leads to the other site, add a specific route for it. A wider route of this host, such as one for the internet, would take that rest too.`,
     );
+}
+
+/** The table of sites connects every site, and chooses the exits itself. */
+function changedConnections({ log, views }: UpgradeFacts): readonly string[] {
+  const sites = views.sites();
+  const missing = missingConnections(views)
+    .filter(({ entry, is_direct }) => entry === log.origin && !is_direct)
+    .map(
+      ({ to }) =>
+        `This host has no service to site ${sites.nameOf(to)}, and would be connected to it. If the sites must stay apart, add a rule with 'arctic access deny' first.`,
+    );
+  const lostExits = connectionsIn(views)
+    .filter(({ entry }) => entry === log.origin)
+    .flatMap((one) => {
+      const usual = [...(sites.get(one.to)?.gateways ?? []), ...relaysOf(sites, one)];
+      const own = namedExits(one.service)
+        .filter((exit) => !usual.includes(exit))
+        .flatMap((exit) => views.peers.get(exit) ?? [])
+        .filter(({ membership }) => membership === 'member');
+      return own.length === 0
+        ? []
+        : `Service ${one.service.name} would lose its fallback exit ${own.map(({ name }) => name).join(', ')}, because the sites decide its exits. For a second path, use 'arctic sites connect --standby-hub'.`;
+    });
+  return [...missing, ...lostExits];
 }
 
 function strayForwarding({ log, views, strayFlow }: UpgradeFacts): string | undefined {
@@ -58,6 +84,10 @@ function strayForwarding({ log, views, strayFlow }: UpgradeFacts): string | unde
 }
 
 export const upgradeBreaks = (facts: UpgradeFacts): readonly string[] =>
-  [olderMembers(facts), plainClients(facts), ...narrowedSites(facts), strayForwarding(facts)].filter(
-    (one) => one !== undefined,
-  );
+  [
+    olderMembers(facts),
+    plainClients(facts),
+    ...narrowedSites(facts),
+    ...changedConnections(facts),
+    strayForwarding(facts),
+  ].filter((one) => one !== undefined);

@@ -27,7 +27,7 @@ export const SERVICES: Group = {
       aliases: ['services ls'],
       summary: 'List the services.',
       description:
-        "Lists the services, each with the status that its entry reports. To see the reason for a status, run 'arctic services get SERVICE'.",
+        "Lists the services that operators have made, each with the status that its entry reports. To see the reason for a status, run 'arctic services get SERVICE'.",
       legends: [
         {
           title: 'STATUS column',
@@ -94,9 +94,10 @@ export const SERVICES: Group = {
           type: 'boolean',
           summary: 'Only services with their own interface.',
         },
+        { name: 'all', type: 'boolean', summary: 'Also the connections between sites, such as paris-hq.' },
       ],
       examples: [
-        { line: 'arctic services list', says: 'all services' },
+        { line: 'arctic services list', says: 'the services that operators have made' },
         {
           line: 'arctic services list --source-peer london --json',
           says: 'the services that start in London',

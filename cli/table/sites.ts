@@ -44,9 +44,9 @@ export const SITES: Group = {
         {
           title: 'States',
           rows: [
-            ['connected', 'The site has its services, and a gateway responds.'],
+            ['connected', 'The site is connected, and a gateway responds.'],
             ['unreachable', 'No gateway responds, or this host cannot carry traffic to the site.'],
-            ['not connected', "A service to or from the hub is missing. Run 'arctic sites connect'."],
+            ['not connected', "The sites have no hub. Run 'arctic sites connect'."],
             ['no gateway', 'Its last gateway was removed.'],
           ],
         },
@@ -60,7 +60,7 @@ export const SITES: Group = {
       changes: true,
       summary: 'Make a site of peers that are already members.',
       description:
-        "Creates a site. If the sites are connected, the new one gets its services too. For a new host, use 'arctic peers invite' " +
+        "Creates a site. If the sites are connected, so is the new one. For a new host, use 'arctic peers invite' " +
         "instead, because setup creates the host's site. By default, the gateway is the peer with the site's name, and the networks are its client networks.",
       args: [{ name: 'NAME', required: true, summary: 'Name of the new site.' }],
       flags: [...SETTINGS.filter(({ name }) => name !== 'name'), COVERS, DRY_RUN],
@@ -111,7 +111,7 @@ export const SITES: Group = {
     {
       name: 'sites rename',
       changes: true,
-      summary: 'Rename a site, with the gateways and services that are named after it.',
+      summary: 'Rename a site, with the gateways and connections that are named after it.',
       description:
         "Names that you chose yourself stay. To rename the site alone, use 'arctic sites update --name'.",
       args: [SITE, { name: 'NAME', required: true, summary: 'The new name.' }],
@@ -123,7 +123,7 @@ export const SITES: Group = {
       name: 'sites delete',
       changes: true,
       aliases: ['sites rm', 'sites remove'],
-      summary: 'Delete a site, with its services and all routes to it.',
+      summary: 'Delete a site, with its connections and all routes to it.',
       args: [SITE],
       flags: [DRY_RUN],
       examples: [{ line: 'arctic sites delete paris', says: 'the office has closed' }],
@@ -185,7 +185,7 @@ export const SITES: Group = {
       changes: true,
       summary: 'Connect all sites through a hub.',
       description:
-        'Creates the missing services between each branch and the hub, in both directions. They keep client addresses, and never send ' +
+        'Connects each branch with the hub, in both directions. The connections keep client addresses, and never send ' +
         'plaintext. From then on, each invited host becomes a connected site.',
       flags: [
         {
@@ -256,7 +256,7 @@ export const SITES: Group = {
     {
       name: 'sites disconnect',
       changes: true,
-      summary: 'Delete the services between the branches and the hub. The sites stay.',
+      summary: 'End the connections between the sites. The sites stay.',
       flags: [DRY_RUN],
       examples: [
         { line: 'arctic sites disconnect --dry-run', says: 'show the traffic that would lose its route' },

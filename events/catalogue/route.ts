@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { MOST_IN_CHOICE } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
-import { CidrField, RouteKeyField, ServiceIdField, SiteIdField } from './fields.ts';
+import { CidrField, PeerIdField, RouteKeyField, ServiceIdField, SiteIdField } from './fields.ts';
 import { OptionalSite } from './site.ts';
 
 const Priority = Type.Integer({ minimum: 0, maximum: 65_535 });
@@ -50,6 +50,32 @@ export const RouteSiteAdded = Type.Object(
     ...RouteNarrowAdded.properties,
     source_site_id: OptionalSite,
     dest_site_id: Type.Union([SiteIdField, Type.Literal(ALL_SITES), Type.Null()]),
+  },
+  { additionalProperties: false },
+);
+
+/** The entity is a service ID. The connection from this gateway to that site takes the ID, with its settings and its added routes. */
+export const ServiceConnectionSet = Type.Object(
+  {
+    gateway_id: PeerIdField,
+    site_id: SiteIdField,
+    to_site_id: SiteIdField,
+    /** Its routes to the far side. Only a release before 2.0 could narrow them. They hide the stored routes with the same keys. */
+    routes: Type.Array(
+      Type.Object(
+        {
+          key: RouteKeyField,
+          number: RouteAdded.properties.number,
+          source_cidr: OptionalCidr,
+          source_site_id: OptionalSite,
+          protocol: choice.protocol,
+          ports: choice.ports,
+          include_local: Type.Boolean(),
+        },
+        { additionalProperties: false },
+      ),
+      { maxItems: 10_000 },
+    ),
   },
   { additionalProperties: false },
 );

@@ -30,7 +30,7 @@ export const SiteNetworks = Type.Object(
 
 export const SiteDeleted = Type.Object({}, strict);
 
-/** The entity is `sites`. Without a hub, no services are created for sites. */
+/** The entity is `sites`. Without a hub, the sites are not connected. */
 export const SiteLayoutSet = Type.Object({ hub_id: OptionalSite, branches_reach: BranchReachField }, strict);
 
 /** The entity is `sites`. */
@@ -47,7 +47,10 @@ export const PeerSiteSet = Type.Object({ site_id: OptionalSite }, strict);
 /** The entity is the peer. The latest of these events among the gateways of a site counts. */
 export const PeerGatewayActivated = Type.Object({ site_id: SiteIdField }, strict);
 
-/** The entity is the service. The value is the far side: the ID of a branch, or `all` for a service to the hub. Null removes the mark. */
+/** The entity is `sites`. From this event on, the connections between the sites follow from their table, in every order of arrival. */
+export const SiteServicesRetired = Type.Object({}, strict);
+
+/** Only 1.11 writes it. The entity is the service. The value is the far side: the ID of a branch, or `all` for a service to the hub. Null removes the mark. */
 export const ServiceSiteLinkSet = Type.Object(
   { site_link: Type.Union([SiteIdField, Type.Literal(ALL_SITES), Type.Null()]) },
   strict,

@@ -38,6 +38,11 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
         (data.dest_site_id === null || data.except_cidrs.length === 0) &&
         (!isNarrowed(data) || isChoice(data))
       );
+    case 'service.connection_set':
+      return data.routes.every(
+        (route) =>
+          isNetwork(route.source_cidr) && (!isNarrowed(route) || isChoice({ ...route, except_cidrs: [] })),
+      );
     case 'access.rule_added':
       return (
         [...data.from, ...data.to].every((end) => !end.includes('/') || isCidr(end)) &&

@@ -69,7 +69,11 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'site.link_set',
     ],
   ],
-  ['1.11.0', 195_747_214, ['network.released', 'token.revoked']],
+  [
+    '1.11.0',
+    195_747_214,
+    ['network.released', 'token.revoked', 'service.connection_set', 'site.services_retired'],
+  ],
 ];
 
 export const UNREAD_BY_FOLD: ReadonlyMap<number, ReadonlySet<string>> = new Map(

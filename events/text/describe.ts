@@ -215,6 +215,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     d.standby_hub_id === null ? 'standby hub removed' : `site ${name(d.standby_hub_id)} is the standby hub`,
   'site.link_set': (d, _, name) =>
     `sites ${d.site_ids.map((id) => name(id)).join(' and ')} ${d.linked ? 'linked directly' : 'unlinked'}`,
+  'site.services_retired': () => 'connections between the sites follow from the table of sites',
   'access.rule_added': (d, entity, name) =>
     `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`,
   'access.rule_deleted': (d, entity, name) => `access rule ${name(entity)} deleted: ${ruleText(d, name)}`,
@@ -226,6 +227,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `fallback exits of service ${name(entity)} set to ${d.fallback_peer_ids.map((id) => name(id)).join(', ') || 'none'}`,
   'service.site_link_set': (d, entity, name) =>
     `service ${name(entity)} ${d.site_link === null ? 'no longer connects' : 'connects'} two sites`,
+  'service.connection_set': (d, entity, name) =>
+    `service ${name(entity)} is the connection from ${name(d.gateway_id)} to site ${name(d.to_site_id)}`,
   'service.lock_set': (d, entity, name) => `service ${name(entity)} ${d.locked ? 'locked' : 'unlocked'}`,
   'service.keep_source_set': (d, entity, name) =>
     `service ${name(entity)} shows ${d.keep_source ? "the clients' own addresses" : "the exit's address"}`,

@@ -91,7 +91,13 @@ export const KEEP_BRANCHES_APART = {
 export const operatorsRoutes = (
   { source_peer_id, site_link }: Pick<ServiceView, 'source_peer_id' | 'site_link'>,
   routes: readonly RouteView[],
-) => [source_peer_id, site_link ? routes.filter((one) => one.dest_site_id !== site_link) : routes] as const;
+) =>
+  [
+    source_peer_id,
+    site_link || routes[0]?.is_derived
+      ? routes.filter((one) => !one.is_derived && one.dest_site_id !== (site_link ?? ''))
+      : routes,
+  ] as const;
 
 export const accessPolicy = (views: Views): AccessPolicy =>
   policyOf({

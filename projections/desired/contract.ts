@@ -46,7 +46,7 @@ export interface DesiredInterface {
 }
 
 /**
- * Precedence of routes (SPEC section 10): those with source and destination, then source only, then destination only;
+ * Precedence of routes (SPEC section 10): at a gateway, first those within the narrower network of a site. Then those with source and destination, then source only, then destination only;
  * inside a class of these the longer prefix (source first, then destination), then narrowed before plain, then the higher
  * priority, then the older.
  * A class of plain routes is one kernel map: all its routes share family and prefix lengths (and priority where needed);
@@ -59,6 +59,8 @@ export interface ClassHead {
   readonly dest_length: number | null;
   /** Its routes have a choice. Several of them may have the same prefixes. */
   readonly narrowed?: true;
+  /** Its destinations lie within networks of sites that have this prefix length. */
+  readonly site_length?: number;
 }
 
 /**
@@ -95,6 +97,7 @@ export interface TableRoute extends ClassRoute, Addressed {
   readonly created_hlc: string;
   readonly include_local: boolean | undefined;
   readonly include_site?: boolean;
+  readonly site_length?: number;
   /** Of a narrowed route (engine-choice.ts). */
   readonly engine_choice?: string;
 }

@@ -23,6 +23,7 @@ export const summaryOf = (one: SummedClass): readonly unknown[] => [
   one.dest_length,
   one.size,
   one.sum,
+  ...(one.site_length === undefined ? [] : [one.site_length]),
   ...(one.spared ?? []).map(summaryOf),
   ...(one.kept ?? []),
   ...(one.home === undefined ? [] : [one.home]),

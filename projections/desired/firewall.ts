@@ -100,18 +100,26 @@ export const compareRouteClasses = (a: StepHead, b: StepHead): number =>
   a.family === b.family ? compareClasses(a, b) || placeOf(a) - placeOf(b) : a.family === 'ipv4' ? -1 : 1;
 
 /** The class a route belongs to. */
-export function classOfRoute(route: Prefixes & AnyChoice): ClassHead {
-  const { source_cidr: source, dest_cidr: dest } = route;
+export function classOfRoute(route: Prefixes & AnyChoice & Pick<ClassHead, 'site_length'>): ClassHead {
+  const { source_cidr: source, dest_cidr: dest, site_length } = route;
   const head: ClassHead = {
     family: (source ?? dest ?? '').includes(':') ? 'ipv6' : 'ipv4',
     source_length: source === null ? null : prefixLength(source),
     dest_length: dest === null ? null : prefixLength(dest),
+    ...(site_length !== undefined && { site_length }),
   };
   return isNarrowed(route) ? { ...head, narrowed: true } : head;
 }
 
-export const classKey = ({ family, source_length, dest_length, narrowed, reads }: StepHead): string =>
-  `${family} ${source_length} ${dest_length}${narrowed ? ' narrowed' : reads === undefined ? '' : ` ${reads}`}`;
+export const classKey = ({
+  family,
+  source_length,
+  dest_length,
+  narrowed,
+  reads,
+  site_length,
+}: StepHead): string =>
+  `${family} ${source_length} ${dest_length}${narrowed ? ' narrowed' : reads === undefined ? '' : ` ${reads}`}${site_length === undefined ? '' : ` in ${site_length}`}`;
 
 const toClassRoute = (route: RouteView): ClassRoute => ({
   key: route.key,

@@ -1,7 +1,7 @@
 /** The routes of services, as the guard reads them. Pure. */
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { choiceOf, choiceText, isWithin } from '../../src/vocabulary/net/route-choice.ts';
-import { networksReached } from '../sites/matches.ts';
+import { networksReached } from '../sites/table.ts';
 import type { RouteView, ServiceView, Views } from '../views.ts';
 import type { GuardedServers } from './contract.ts';
 

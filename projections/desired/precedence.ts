@@ -35,17 +35,20 @@ export interface Ranked {
   readonly source_length: number | null;
   readonly dest_length: number | null;
   readonly narrowed?: true | undefined;
+  /** At a gateway: of the narrowest network of a site that contains the destination. */
+  readonly site_length?: number | undefined;
   readonly priority: number;
   readonly created_hlc: string;
   readonly key: RouteKey;
 }
 
-type Route = Prefixes & RouteSites & Pick<Ranked, 'priority' | 'created_hlc' | 'key'>;
+type Route = Prefixes & RouteSites & Pick<Ranked, 'site_length' | 'priority' | 'created_hlc' | 'key'>;
 
 export const rankOf = (route: Route): Ranked => ({
   source_length: route.source_cidr === null ? null : prefixLength(route.source_cidr),
   dest_length: route.dest_cidr === null ? null : prefixLength(route.dest_cidr),
   narrowed: isNarrowed(route) || undefined,
+  site_length: route.site_length,
   priority: route.priority,
   created_hlc: route.created_hlc,
   key: route.key,
@@ -65,11 +68,14 @@ export function slotOf(route: Route): string {
 const kind = (route: Pick<Ranked, 'source_length' | 'dest_length'>): number =>
   route.source_length === null ? 2 : route.dest_length === null ? 1 : 0;
 
-/** Order of evaluation of classes: by kind, then the longer source prefix, then the longer destination prefix, then narrowed routes. */
-export const compareClasses = (
-  a: Pick<Ranked, 'source_length' | 'dest_length' | 'narrowed'>,
-  b: Pick<Ranked, 'source_length' | 'dest_length' | 'narrowed'>,
-): number =>
+type Class = Pick<Ranked, 'source_length' | 'dest_length' | 'narrowed' | 'site_length'>;
+
+/**
+ * Order of evaluation of classes. The routes within a site's network come first, and the site's own row is the last of those. So no
+ * wider route takes the traffic to a site. Then by kind, the longer source prefix, the longer destination prefix, and narrowed routes.
+ */
+export const compareClasses = (a: Class, b: Class): number =>
+  (b.site_length ?? -1) - (a.site_length ?? -1) ||
   kind(a) - kind(b) ||
   (b.source_length ?? 0) - (a.source_length ?? 0) ||
   (b.dest_length ?? 0) - (a.dest_length ?? 0) ||

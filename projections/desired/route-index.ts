@@ -2,8 +2,8 @@ import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import type { PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { choiceOf, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { namesSites, sitesOfRoute } from '../../src/vocabulary/sites.ts';
-import { isForInternet } from '../sites/internet.ts';
-import { followsSites, matchesOfRoute } from '../sites/matches.ts';
+import { followsSites, matchesOfRoute, ranked, siteLengthOf } from '../sites/matches.ts';
+import { isForInternet } from '../sites/stored-exceptions.ts';
 import type { RouteView, Views } from '../views.ts';
 import type { HostRoutes, TableRoute } from './contract.ts';
 import { encodeChoice } from './engine-choice.ts';
@@ -38,6 +38,7 @@ const toTableRoute = (route: RouteView): TableRoute => ({
   created_hlc: route.created_hlc,
   include_local: route.include_local,
   ...(route.include_site !== undefined && { include_site: route.include_site }),
+  ...(route.site_length !== undefined && { site_length: route.site_length }),
   ...(namesSites(route) && sitesOfRoute(route)),
   ...(isNarrowed(route) && {
     ...choiceOf(route),
@@ -70,6 +71,8 @@ export class RouteIndex {
   });
   #exits: HostRoutes['exits'] | undefined;
   #servicesChanged = true;
+  /** The networks and gateways by which the rows are ranked. */
+  #ranking = '';
   readonly #written: Iterable<RouteKey>[] = [];
 
   constructor(views: Views, local: PeerId) {
@@ -132,7 +135,7 @@ export class RouteIndex {
           const follows = route !== undefined && followsSites(route);
           if (follows && !this.#following.has(key)) yield [key, undefined];
           if (follows || this.#following.has(key)) yield* this.#followSites(key, follows ? route : undefined);
-          if (!follows) yield [key, route];
+          if (!follows) yield [key, route && ranked(this.#views.sites(), this.#entryOf(route), route)];
         }
     }
   }
@@ -153,11 +156,31 @@ export class RouteIndex {
     else this.#following.delete(key);
     for (const old of before?.keys ?? []) if (!matches.has(old)) yield [old, undefined];
     const isSame = route !== undefined && before?.route === route && !isForInternet(route);
-    for (const match of matches) if (!isSame || !this.#rows.has(match[0])) yield match;
+    for (const [name, match] of matches) {
+      const row = isSame ? this.#rows.get(name) : undefined;
+      if (row === undefined || row.site_length !== match.site_length) yield [name, match];
+    }
+  }
+
+  #entryOf({ service_id }: Pick<RouteView, 'service_id'>): PeerId | undefined {
+    return this.#services.get(service_id)?.source;
+  }
+
+  /** The routes to addresses that have entered or left a network of a site. */
+  *#reranked(): Generator<RouteKey> {
+    const sites = this.#views.sites();
+    const ranking =
+      sites.hasTable && sites.layout
+        ? sites.all.map(({ gateways, networks }) => `${gateways} ${networks}`).join()
+        : '';
+    if (ranking === this.#ranking) return;
+    this.#ranking = ranking;
+    for (const row of [...this.#rows.values()])
+      if (!namesSites(row) && row.site_length !== siteLengthOf(sites, this.#entryOf(row), row)) yield row.key;
   }
 
   *#followServices(): Generator<Change> {
-    this.#written.push([...this.#following.keys()]);
+    this.#written.push([...this.#following.keys()], this.#reranked());
     this.#servicesChanged = false;
     this.#exits = undefined;
     const { entries, exits, refusing } = relevantServices(this.#views, this.#local);

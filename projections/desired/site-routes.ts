@@ -5,6 +5,8 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { isRankedBySites } from '../sites/matches.ts';
+import { tableOf } from '../sites/table.ts';
 import type { RouteView, SitesView } from '../views.ts';
 import type { RouteTable, SortedClass, TableRoute } from './contract.ts';
 import { classKey, compareRouteClasses } from './firewall.ts';
@@ -46,18 +48,13 @@ export class SiteRoutes {
   readonly #list = new RouteTableEditor<TableRoute>({ textOf: ({ addresses }) => addresses });
   readonly #rows = new Map<Cidr, TableRoute>();
   #sites: SitesView | undefined;
-  /** The networks of each gateway's site. */
-  #networksOf = new Map<PeerId, readonly Cidr[]>();
   /** By the table that they extend. */
   readonly #extended = new Map<string, { readonly inputs: readonly unknown[]; readonly table: RouteTable }>();
 
   follow(sites: SitesView): void {
     if (sites === this.#sites) return;
     this.#sites = sites;
-    this.#networksOf = new Map(
-      sites.all.flatMap(({ gateways, networks }) => gateways.map((id) => [id, networks])),
-    );
-    const wanted = new Set(sites.all.flatMap(({ networks }) => networks));
+    const wanted = new Set(tableOf(sites).networks);
     for (const [cidr, row] of this.#rows) {
       if (wanted.delete(cidr)) continue;
       this.#list.delete(row);
@@ -77,16 +74,19 @@ export class SiteRoutes {
 
   /** The table of a service or a source with its routes to all sites. It is the same object until one of them changes. */
   extend(id: string, own: RouteTable, routes: readonly TableRoute[], entry: PeerId): RouteTable {
-    if (routes.length === 0) return own;
+    if (routes.length === 0 || this.#sites === undefined) return own;
     const list = this.#list.table;
-    const networks = this.#networksOf.get(entry) ?? [];
-    const inputs = [own, list, networks.join(), ...routes];
+    const networks = tableOf(this.#sites).siteOf(entry)?.networks ?? [];
+    const isRanked = isRankedBySites(this.#sites, entry);
+    const inputs = [own, list, networks.join(), isRanked, ...routes];
     const last = this.#extended.get(id);
     if (last?.inputs.length === inputs.length && last.inputs.every((one, at) => one === inputs[at]))
       return last.table;
     const local = networks.flatMap((cidr) => this.#rows.get(cidr) ?? []);
     const shared = routes.toSorted(compareEqualPrefixes).flatMap((route) =>
-      list.map((one): SortedClass => {
+      list.map((plain): SortedClass => {
+        const rank = isRanked && { site_length: plain.dest_length ?? 0 };
+        const one = { ...plain, ...rank };
         const rivals = own.find((other) => classKey(other) === classKey(one));
         const ofEntry = local.filter((row) => findRow(one.blocks, row.addresses)?.row === row);
         const except = [
@@ -100,7 +100,12 @@ export class SiteRoutes {
           route.created_hlc,
           ...except,
         ].join();
-        return { ...one, size: one.size - except.length, sum, shared: { route, except } };
+        return {
+          ...one,
+          size: one.size - except.length,
+          sum,
+          shared: { route: { ...route, ...rank }, except },
+        };
       }),
     );
     // The sort is stable, so a shared class precedes its rivals.

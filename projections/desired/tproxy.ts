@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto';
 import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
-import { linkBetween, relaysOf } from '../sites/links.ts';
 import { matchesOf } from '../sites/matches.ts';
+import { connectionOf } from '../sites/stored-connections.ts';
+import { relaysOf } from '../sites/table.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { DesiredServices, DesiredTproxyService, ListedState, Prefixes } from './contract.ts';
 import { claimsBehind, keptSourcesAt } from './kept-sources.ts';
@@ -38,7 +39,7 @@ export function tproxyServices(
   return {
     entries: relevant.entries.map((service) => {
       const [first = service.target_peer_id, ...others] = exitsOf(views, service);
-      const link = service.keep_source && others.length > 0 ? linkBetween(views, service) : undefined;
+      const link = service.keep_source && others.length > 0 ? connectionOf(views, service) : undefined;
       const relays = link ? relaysOf(views.sites(), link).filter((peer) => others.includes(peer)) : [];
       return {
         ...common(service, first),

@@ -4,7 +4,7 @@
  */
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { accessPolicy } from '../access/policy.ts';
-import { isForInternet } from '../sites/internet.ts';
+import { isForInternet } from '../sites/stored-exceptions.ts';
 import type { SitesView, Views } from '../views.ts';
 
 const networksOf = ({ all, blocked }: SitesView): ReadonlyMap<string, string> =>

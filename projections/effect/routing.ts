@@ -120,6 +120,7 @@ const COMPARED = [
   'created_hlc',
   'include_local',
   'include_site',
+  'site_length',
 ] as const;
 
 export const isSameRoute = (a: RoutedRoute, b: RoutedRoute | undefined): boolean =>

@@ -1,3 +1,4 @@
+import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { ServiceId } from '../../src/vocabulary/brand.ts';
 import {
@@ -15,13 +16,14 @@ import {
   type StampReader,
   type StampWriter,
 } from '../snapshots/snapshot-codec.ts';
-import type { Collection, ServiceView } from '../views.ts';
+import type { Collection, ConnectionRecord, ServiceView } from '../views.ts';
 import { OldestFirst } from './oldest-first.ts';
 import { emptyRegisters, type Registers, write } from './registers.ts';
-import { earlier, later, type Stamp, timeOf } from './stamp.ts';
+import { compareStamps, earlier, later, type Stamp, timeOf } from './stamp.ts';
 
-type Fields = ServiceSettings & Pick<ServiceView, 'site_link'>;
-const FIELDS = [...SERVICE_FIELDS, 'site_link'] as const;
+type Fields = ServiceSettings &
+  Pick<ServiceView, 'site_link'> & { readonly binding?: EventData['service.connection_set'] };
+const FIELDS = [...SERVICE_FIELDS, 'site_link', 'binding'] as const;
 
 interface Entry {
   readonly id: ServiceId;
@@ -33,6 +35,7 @@ interface Entry {
   version: number;
   row: ServiceView | undefined;
   digest: string | undefined;
+  record: ConnectionRecord | undefined;
 }
 
 /** Services: registers a field, and a tombstone that nothing written later undoes. */
@@ -42,6 +45,15 @@ export class Services implements Collection<ServiceId, ServiceView> {
     (entry) => entry.created as Stamp,
     (entry) => row(entry),
   );
+
+  /** The entries that no event has created, and those that are bound to a connection. */
+  readonly #recorded = new Set<Entry>();
+  #records: ReadonlyMap<ServiceId, ConnectionRecord> | undefined;
+
+  records(): ReadonlyMap<ServiceId, ConnectionRecord> {
+    this.#records ??= new Map(Array.from(this.#recorded, (entry) => [entry.id, recordOf(entry)]));
+    return this.#records;
+  }
 
   get size(): number {
     return this.#live.size;
@@ -70,15 +82,16 @@ export class Services implements Collection<ServiceId, ServiceView> {
     entry.latest = later(entry.latest, stamp);
     entry.row = undefined;
     entry.digest = undefined;
+    entry.record = undefined;
     if (event.type === 'service.created') entry.created = earlier(entry.created, stamp);
-    const fields = event.type === 'service.site_link_set' ? FIELDS : fieldsWrittenBy(event.type);
-    if (entry.deleted === undefined) write(entry.registers, fields, event.data as Partial<Fields>, stamp);
+    if (entry.deleted === undefined) writeEvent(entry.registers, event, stamp);
     if (event.type === 'service.deleted') {
       if (wasLive) this.#live.remove(entry);
       entry.deleted = earlier(entry.deleted, stamp);
       // What a dead service looked like stays in the log; here it would only take room.
       entry.registers = emptyRegisters();
     }
+    this.#noteRecord(entry);
     if (!isLive(entry)) return;
     if (wasLive && event.type !== 'service.created') this.#live.touch();
     else this.#live.add(entry);
@@ -126,7 +139,14 @@ export class Services implements Collection<ServiceId, ServiceView> {
       entry.deleted = stamps.at(from[at++] as number);
       at = loadRegisters(entry.registers, FIELDS, stamps, from, at);
       if (isLive(entry)) this.#live.add(entry);
+      this.#noteRecord(entry);
     }
+  }
+
+  #noteRecord(entry: Entry): void {
+    const isRecorded = entry.created === undefined || entry.registers.values.binding !== undefined;
+    if (isRecorded) this.#recorded.add(entry);
+    if (isRecorded || this.#recorded.delete(entry)) this.#records = undefined;
   }
 
   #entry(id: ServiceId): Entry {
@@ -141,10 +161,35 @@ export class Services implements Collection<ServiceId, ServiceView> {
       version: 0,
       row: undefined,
       digest: undefined,
+      record: undefined,
     };
     this.#all.set(id, made);
     return made;
   }
+}
+
+function writeEvent(registers: Registers<Fields>, event: AnyEvent, stamp: Stamp): void {
+  if (event.type === 'service.connection_set') write(registers, ['binding'], { binding: event.data }, stamp);
+  else if (event.type === 'service.site_link_set') write(registers, ['site_link'], event.data, stamp);
+  else write(registers, fieldsWrittenBy(event.type), event.data as Partial<Fields>, stamp);
+}
+
+/** A binding gives a connection its usual name, so only a later name counts. */
+function recordOf(entry: Entry): ConnectionRecord {
+  if (entry.record) return entry.record;
+  const { created, latest, deleted, version, registers } = entry;
+  const { binding, name, site_link: _, ...settings } = registers.values;
+  const { binding: bound, name: named } = registers.stamps;
+  const isNamed = name !== undefined && !(bound && named && compareStamps(named, bound) < 0);
+  entry.record = {
+    settings: isNamed ? { ...settings, name } : settings,
+    ...(binding && bound && { binding: { ...binding, order: `${bound.hlc} ${bound.origin}` } }),
+    ...(deleted && { isDeleted: true }),
+    version,
+    ...(latest && { updated_at: timeOf(latest.hlc) }),
+    ...(created && { created_hlc: created.hlc }),
+  };
+  return entry.record;
 }
 
 const isLive = (entry: Entry): boolean => entry.created !== undefined && entry.deleted === undefined;

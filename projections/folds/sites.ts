@@ -40,8 +40,14 @@ export class Sites {
   #layout: Layout = emptyRegisters();
   #links: Links = emptyRegisters();
   #former: Former = emptyRegisters();
+  #hasTable = false;
+
+  get hasTable(): boolean {
+    return this.#hasTable;
+  }
 
   apply(event: AnyEvent, stamp: Stamp): void {
+    if (event.type === 'site.services_retired') this.#hasTable = true;
     if (event.type === 'site.layout_set')
       write(this.#layout, ['hub_id', 'branches_reach'], event.data, stamp);
     if (event.type === 'site.standby_hub_set') write(this.#layout, ['standby_hub_id'], event.data, stamp);
@@ -110,14 +116,21 @@ export class Sites {
   }
 
   dump(): unknown {
-    return [[...this.#all], this.#layout, this.#former, this.#links];
+    return [[...this.#all], this.#layout, this.#former, this.#links, this.#hasTable];
   }
 
   load(from: unknown): void {
-    const [all, layout, former, links] = from as [[string, Entry][], Layout, Former, Links];
+    const [all, layout, former, links, hasTable] = from as [
+      [string, Entry][],
+      Layout,
+      Former,
+      Links,
+      boolean,
+    ];
     this.#all = new Map(all);
     this.#layout = layout;
     this.#former = former;
     this.#links = links;
+    this.#hasTable = hasTable;
   }
 }

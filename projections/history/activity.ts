@@ -10,6 +10,7 @@ import { Fold } from '../fold.ts';
 import { applyChange } from './change.ts';
 import { eventAt, type History, isDefaultOfNewRoutes, type LifeEvent, lifeEvent } from './life.ts';
 import { type Contested, createRemarks } from './remarks.ts';
+import { impliedPages } from './service-events.ts';
 import { mayChangeSites, siteChangesIn } from './site-changes.ts';
 
 /** Entries of the list. */
@@ -32,6 +33,11 @@ export function tellChange(log: History, stored: StoredEvent, nameOf: NameOf): L
   const service =
     'service_id' in event.data ? log.read({ ...past, entity: String(event.data.service_id), limit: 1 }) : [];
   const fold = new Fold(log.claims());
+  const id = 'service_id' in event.data ? String(event.data.service_id) : event.entity;
+  const implied = id.startsWith('svc_')
+    ? impliedPages(log, { entity: id, types: ['service.created', 'service.updated'] })
+    : [];
+  for (const one of [...implied].flat()) if (one.position < event.position) fold.apply(one);
   for (const one of [...service, ...earlier]) fold.apply(one);
   return lifeEvent(log, event, nameOf, applyChange(fold, event));
 }

@@ -164,7 +164,7 @@ export class Carriage {
   /** Those of the services whose facts the last event may have changed. A hub has such an event and a service for each branch. */
   concernedBy(type: string, entity: string, services: ReadonlySet<string>): Iterable<string> {
     if (entity.startsWith('svc_')) return services.has(entity) ? [entity] : [];
-    if (!/^(peer|site|tunnel)\./.test(type)) return services;
+    if (!/^(peer|site|tunnel)\./.test(type) || entity === 'sites') return services;
     const rows = this.#views.peers.list().filter((row) => !this.#knownRows.has(row));
     for (const row of rows) this.#knownRows.add(row);
     const changed = new Set([entity, ...rows.map(({ id }) => id)]);

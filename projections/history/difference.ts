@@ -112,7 +112,7 @@ export async function compareMoments(
         yield* changesOf(before, after, between, causes, renumberer, ahead < 0 ? 'removed' : 'added'),
       );
     }
-    const difference = { from: summaryOf(from), to: summaryOf(to), changes };
+    const difference = { from: summaryOf(from), to: summaryOf(to), changes: changes.filter(isWritten) };
     if (moments.effect === undefined) return difference;
     const { networks, namesPeers } = moments.effect;
     const routed = ({ fold }: Past) =>
@@ -120,6 +120,15 @@ export async function compareMoments(
     return { ...difference, effect: yield* effectOf(routed(from), routed(to), networks) };
   }
   return inSlices(comparing(), log.signal);
+}
+
+/** A connection and its route follow from the sites, whose changes are listed. Only its settings are written. */
+function isWritten({ projection, kind, before, after, fields }: ItemChange): boolean {
+  const isDerived = [before, after].some((row) => row?.['connects'] ?? row?.['is_derived']);
+  if (!isDerived || (projection !== 'services' && projection !== 'routes')) return true;
+  const isSetting = ({ event }: FieldChange): boolean =>
+    event !== null && /^service\.(?!connection_set|deleted)/.test(event.type);
+  return kind !== 'removed' && fields.some(isSetting);
 }
 
 const nameIn = (fold: Fold, id: string): string | undefined =>

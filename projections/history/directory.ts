@@ -11,6 +11,7 @@ import { nearest } from '../../src/vocabulary/text/suggest.ts';
 import { Fold } from '../fold.ts';
 import { namesIn } from '../names.ts';
 import type { Views } from '../views.ts';
+import { CONNECTION_TYPES, impliedPages, type ServiceLog, servicePages } from './service-events.ts';
 
 export type ThingKind = 'service' | 'route' | 'peer' | 'credential';
 
@@ -62,22 +63,22 @@ const NAMING = [
   'credential.named',
 ];
 
-export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Directory {
+export function createDirectory(log: ServiceLog, views: Views): Directory {
   const living = namesIn(views);
   const deleted = new Map<string, string>();
 
   const nameOf: NameOf = (id) => {
     const known = living(id) ?? deleted.get(id);
     if (known !== undefined || !id.startsWith('svc_')) return known;
-    for (const type of ['service.updated', 'service.created']) {
-      const [last = []] = log.pages({ entity: id, types: [type], limit: LOOK_BACK }, { reverse: true });
-      for (const event of last) {
-        const { data } = event;
-        if (!('name' in data) || typeof data.name !== 'string') continue;
-        if (deleted.size >= MOST_DELETED) deleted.clear();
-        deleted.set(id, data.name);
-        return data.name;
-      }
+    const [updates = [], creations = []] = ['service.updated', 'service.created'].map(
+      (type) => log.pages({ entity: id, types: [type], limit: LOOK_BACK }, { reverse: true }).next().value,
+    );
+    const events: readonly AnyEvent[] = [...updates, ...[...impliedPages(log, { entity: id })].flat()];
+    for (const { data } of [...events.toSorted((a, b) => b.position - a.position), ...creations]) {
+      if (!('name' in data) || typeof data.name !== 'string') continue;
+      if (deleted.size >= MOST_DELETED) deleted.clear();
+      deleted.set(id, data.name);
+      return data.name;
     }
     return undefined;
   };
@@ -86,7 +87,7 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
   const given = new Map<string, Set<string>>();
   let read = 0 as Position;
   async function readNames(): Promise<void> {
-    for await (const event of eachEvent(log.pages({ types: NAMING, after: read }))) {
+    for await (const event of eachEvent(servicePages(log, { types: NAMING, after: read }))) {
       const { position, entity, data } = event;
       if ('name' in data && typeof data.name === 'string')
         given.set(entity, (given.get(entity) ?? new Set<string>()).add(data.name));
@@ -129,9 +130,12 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
     for (const filter of service === undefined
       ? [{ entity: text }]
       : owners.map(({ id }) => ({ service: id }))) {
-      const pages = log.pages({ ...filter, types: ADDS_ROUTE }, { reverse: true });
+      const pages = Iterator.concat(
+        log.pages({ ...filter, types: ADDS_ROUTE }, { reverse: true }),
+        impliedPages(log, { ...filter, types: ADDS_ROUTE }),
+      );
       for await (const event of eachEvent(pages)) {
-        if (!addsRoute(event)) continue;
+        if (!addsRoute(event) || found.some(({ id }) => id === event.entity)) continue;
         const { entity: id, data } = event;
         const own = String(nameOf(id) ?? data.number);
         if (id !== text && own !== number && String(data.number) !== number) continue;
@@ -190,7 +194,10 @@ export function createDirectory(log: Pick<LogReader, 'pages'>, views: Views): Di
 /** The peers and credentials of a log without an agent: enough to name every actor. */
 export function directoryOf(log: Pick<LogReader, 'pages' | 'claims'>): Directory {
   const fold = new Fold(log.claims());
-  const types = Object.keys(CATALOGUE).filter((type) => /^(peer|site|access|credential)\./.test(type));
+  const types = Object.keys(CATALOGUE).filter(
+    (type) =>
+      /^(peer|site|access|credential)\.|^service\.updated$/.test(type) || CONNECTION_TYPES.includes(type),
+  );
   for (const page of log.pages({ types, stream: 'config' })) for (const event of page) fold.apply(event);
   const directory = createDirectory(log, fold);
   /** A route's number depends on the other routes that were added to its service. */

@@ -146,8 +146,8 @@ function historyOf(fold: Fold, event: StoredEvent): Found | undefined {
       },
       fields: fieldsOf(entity),
     };
-  if (entity.startsWith('svc_')) return pick(fold.services.history(entity));
-  if (entity.startsWith('rte_')) return pick(fold.routes.history(entity));
+  if (entity.startsWith('svc_')) return pick(fold.stored.services.history(entity));
+  if (entity.startsWith('rte_')) return pick(fold.stored.routes.history(entity));
   if (entity.startsWith('site_')) return pick(fold.siteRecords.history(entity));
   if (entity.startsWith('peer_')) return pick(fold.peers.history(entity));
   return undefined;

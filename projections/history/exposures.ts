@@ -23,6 +23,7 @@ import { tableOf, unclaimed } from '../effect/rules.ts';
 import { Fold } from '../fold.ts';
 import { blockOf } from '../sites/blocked.ts';
 import type { AuditedPeriod } from './audited-period.ts';
+import { servicePages } from './service-events.ts';
 import { type Loss, withoutTypos } from './typos.ts';
 
 export type ExposureLog = Pick<LogReader, 'origin' | 'pages' | 'claims' | 'recordedAt'>;
@@ -100,7 +101,7 @@ const networksIn = ({ data }: AnyEvent): readonly string[] =>
 
 /** The events of these types, and then the updates that set a route's network. Most updates change only a priority. */
 function* withNetworks(log: ExposureLog, types: readonly string[]): Generator<readonly AnyEvent[]> {
-  yield* log.pages({ types: types.filter((type) => type !== 'route.updated') });
+  yield* servicePages(log, { types: types.filter((type) => type !== 'route.updated') });
   yield* log.pages({ types: ['route.updated'], setsNetwork: true });
 }
 
@@ -187,7 +188,7 @@ export function* exposuresOf(
   stateTypes: readonly string[],
 ): Work<readonly AuditedPeriod[]> {
   const { entering, wanted, network } = question;
-  const [[siteRoute] = []] = log.pages({ types: ['route.site_added'], limit: 1 });
+  const [[siteRoute] = []] = log.pages({ types: ['route.site_added', 'site.services_retired'], limit: 1 });
   const isCause = (event: AnyEvent): boolean =>
     mayExpose(event) && (isOfSites(event) ? siteRoute !== undefined : wanted.has(serviceOf(event)));
   const causes = new Map<string, AnyEvent>();

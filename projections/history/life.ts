@@ -47,6 +47,7 @@ import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { rewindsAbout } from './rewinds.ts';
 import { crashesAsExit } from './service-ends.ts';
+import { CONNECTION_TYPES, impliedPages, servicePages } from './service-events.ts';
 import { sitesAbout } from './sites-about.ts';
 
 export type History = RemarkedLog & Pick<LogReader, 'head' | 'read' | 'stored' | 'claims'>;
@@ -114,7 +115,7 @@ const MEMBERSHIP = [
   'peer.left',
   'peer.removed',
 ];
-const FOLDED = [...MEMBERSHIP, ...SITE_TYPES];
+const FOLDED = [...new Set([...MEMBERSHIP, ...SITE_TYPES, ...CONNECTION_TYPES])];
 /** Looking one entity up in the index takes about as long as reading so many rows in sequence. */
 const ROWS_A_LOOKUP = 20;
 /** A clock reading has 48 bits of milliseconds. */
@@ -371,7 +372,7 @@ export function* concerned(log: History, of: LifeQuestion['of']) {
       ? [{ types }, { types: ['route.updated'], setsNetwork: true }]
       : of.map(({ kind, id }) => (kind === 'service' ? { types, service: id } : { types, entity: id }));
   for (const filter of filters)
-    for (const page of log.pages(filter)) {
+    for (const page of servicePages(log, filter)) {
       for (const event of page) {
         if (!addsRoute(event) && event.type !== 'route.updated') continue;
         const { entity, data } = event;
@@ -396,6 +397,13 @@ export function* concerned(log: History, of: LifeQuestion['of']) {
   const losses = new Set<number>(changes);
   for (const { kind, id } of typeof of === 'string' ? [] : of)
     if (kind === 'service') for (const { position } of yield* lossesOf(log, id)) losses.add(position);
+  // A connection begins and ends with a change of the sites.
+  for (const page of impliedPages(log, {
+    types: ['service.created', 'service.deleted', 'route.site_added'],
+  })) {
+    for (const { entity, position } of page) if (entities.has(entity)) losses.add(position);
+    yield;
+  }
   return { entities, routesOf, losses };
 }
 

@@ -1,9 +1,11 @@
 /** The departures of peers that a service depended on. They stop the service without any event about it. */
+
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import type { Work } from '../../src/scheduling/slices.ts';
 import { peersIn, SETTINGS } from '../../src/vocabulary/service-settings.ts';
 import { compareStamps } from '../folds/stamp.ts';
+import { servicePages } from './service-events.ts';
 
 const DEPARTURES = ['peer.left', 'peer.removed'];
 const MEMBERSHIP = [...DEPARTURES, 'peer.admitted'];
@@ -18,7 +20,7 @@ const peersWritten = ({ data }: AnyEvent): readonly (readonly [field: string, pe
 
 /** The departures of a service's entry and exits while it named them, and their returns, in a range of positions. */
 export function* lossesOf(
-  log: Pick<LogReader, 'pages' | 'read'>,
+  log: Pick<LogReader, 'pages' | 'read' | 'claims'>,
   service: string,
   range: Pick<ReadFilter, 'after' | 'until'> = {},
 ): Work<readonly AnyEvent[]> {
@@ -26,7 +28,7 @@ export function* lossesOf(
   if (log.read({ ...range, types: MEMBERSHIP, limit: 1 }).length === 0) return [];
   const events: AnyEvent[] = [];
   for (const filter of [{ types: MEMBERSHIP }, { entity: service, stream: 'config' } as const])
-    for (const page of log.pages(filter)) {
+    for (const page of servicePages(log, filter)) {
       events.push(
         ...page.filter(
           (one) => one.entity !== service || one.type === 'service.deleted' || peersWritten(one).length > 0,

@@ -18,12 +18,13 @@ import { compareTexts } from '../verdict/spans.ts';
 import type { Views } from '../views.ts';
 import { rulesAbout } from './access-paths.ts';
 import { isOfJoining, tellChange } from './activity.ts';
-import type { Directory } from './directory.ts';
+import { type Directory, eachEvent } from './directory.ts';
 import { pointOf } from './episodes.ts';
 import { concerned, eventAt, type History, isDefaultOfNewRoutes } from './life.ts';
 import type { PeriodLog } from './periods.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 import { rosterIn } from './roster.ts';
+import { impliedPages } from './service-events.ts';
 import { mayChangeSites, REQUEST_MS, type SiteChange, siteChangesIn } from './site-changes.ts';
 
 export interface OutlineSource {
@@ -102,7 +103,15 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
     const own = [...new Set(members.flatMap(({ site_id }) => site_id ?? []))];
     for (const network of own.flatMap((id) => views.sites().get(id)?.networks ?? []))
       for (const key of await inSlices(rulesAbout(log, network, new Set(own)), signal)) all.add(key);
-    add('site', services, ids, (one) => all.has(one.entity) || all.has(serviceOf(log, one)));
+    const causes = new Set<number>();
+    for await (const { entity, position } of eachEvent(impliedPages(log, {})))
+      if (all.has(entity)) causes.add(position);
+    add(
+      'site',
+      services,
+      ids,
+      (one) => all.has(one.entity) || all.has(serviceOf(log, one)) || causes.has(one.position),
+    );
   }
   if (network !== undefined) {
     const { entities, routesOf, losses } = await inSlices(concerned(log, network), signal);

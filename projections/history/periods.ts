@@ -38,6 +38,7 @@ import { eachEpisode, type Point, pointOf } from './episodes.ts';
 import { exposuresOf } from './exposures.ts';
 import { localPeriods } from './host-networks.ts';
 import { createMerge } from './ordered-merge.ts';
+import { CONNECTION_TYPES, servicePages } from './service-events.ts';
 
 export type PeriodLog = DampedLog & RunLog & Pick<LogReader, 'claims' | 'positionAt'>;
 
@@ -74,15 +75,9 @@ const NONE: Periods = { periods: [], period_count: 0 };
 const MEMBERSHIP = [
   ...['cluster.created', 'cluster.initialised', 'license.installed'],
   ...['peer.registered', 'peer.admitted', 'peer.left', 'peer.removed'],
-  ...['site.created', 'site.deleted', 'peer.site_set', 'peer.gateway_activated'],
+  ...['peer.gateway_activated', ...CONNECTION_TYPES],
 ];
-const SETTINGS = [
-  'service.created',
-  'service.updated',
-  'service.fallbacks_set',
-  'service.standby_use_set',
-  'service.deleted',
-];
+const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set', 'service.standby_use_set'];
 /** Sets one of two states: the exit of TCP, or that of the tunnel. */
 const SWITCH = 'service.exit_changed';
 const OF_TUNNEL = ['tunnel.passed_by', 'tunnel.resumed'];
@@ -174,7 +169,7 @@ function* seeds(
 function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, scope: { entity?: string }) {
   const [entering, exits] = [new Set<string>(), new Set<string>()];
   const wanted = services && new Set(services);
-  for (const page of log.pages({ ...scope, types: SETTINGS })) {
+  for (const page of servicePages(log, { ...scope, types: SETTINGS })) {
     for (const { entity, data } of page) {
       if (wanted?.has(entity) === false) continue;
       if ('source_peer_id' in data && data.source_peer_id === log.origin) entering.add(entity);

@@ -1,14 +1,14 @@
 /** The names, memberships and ends of services that a log has seen, each dated by when its change was made. */
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { LogReader } from '../../events/log/contract.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { sorting, type Work } from '../../src/scheduling/slices.ts';
 import { isoTime, timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { compareStamps } from '../folds/stamp.ts';
-import { linkServices } from '../sites/links.ts';
+import { connectionsIn } from '../sites/stored-connections.ts';
 import { hasDeparted } from '../sites/view.ts';
 import type { Plan, Roster } from '../verdict/roster.ts';
 import type { Views } from '../views.ts';
+import { impliedPages, type ServiceLog, servicePages } from './service-events.ts';
 
 const JOINS = ['peer.registered', 'peer.admitted'];
 const ENDS = ['peer.left', 'peer.removed', 'service.deleted'];
@@ -23,7 +23,7 @@ interface Life {
 
 function follow(life: Life, { type, data }: AnyEvent, time: string): void {
   if (ENDS.includes(type)) life.until ??= time;
-  if (type === 'peer.admitted') life.until = null;
+  if (type === 'peer.admitted' || (type === 'service.created' && life.plans.length > 0)) life.until = null;
   const last = life.names.at(-1);
   if ('name' in data && typeof data.name === 'string' && data.name !== last?.name) {
     if (last) last.until = time;
@@ -46,13 +46,15 @@ function follow(life: Life, { type, data }: AnyEvent, time: string): void {
 
 /** Every peer, and the services of the range with their plans in it. */
 export function* rosterIn(
-  log: Pick<LogReader, 'pages'>,
+  log: ServiceLog,
   views: Views,
   nameOf: NameOf,
   { since, until }: { readonly since: string; readonly until: string },
 ): Work<Roster> {
   const events: AnyEvent[] = [];
-  for (const page of log.pages({ types: [...JOINS, ...ENDS, ...SETTINGS, 'peer.gateway_activated'] })) {
+  for (const page of servicePages(log, {
+    types: [...JOINS, ...ENDS, ...SETTINGS, 'peer.gateway_activated'],
+  })) {
     events.push(...page);
     yield;
   }
@@ -78,7 +80,9 @@ export function* rosterIn(
   });
   const { all, layout } = views.sites();
   const gateways = Map.groupBy(views.peers.list(), ({ site_id }) => site_id);
-  const links = new Set<string>(linkServices(views).map(({ service }) => service.id));
+  const links = new Set<string>(connectionsIn(views).map(({ service }) => service.id));
+  for (const page of impliedPages(log, { types: ['service.created'] }))
+    for (const { entity } of page) links.add(entity);
   const sites = all.map(({ id, name }) => ({
     ...{ id, name, is_hub: id === layout?.hub_id },
     gateway_ids: gateways.get(id)?.map((one) => one.id) ?? [],

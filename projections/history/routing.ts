@@ -17,6 +17,7 @@ import { endsOf, type History, pathThrough, withAuthor } from './life.ts';
 import { pastAt } from './past.ts';
 import { type Contested, createRemarks } from './remarks.ts';
 import type { PastSource } from './replay-question.ts';
+import { impliedPages } from './service-events.ts';
 
 /** Last events of a thing that are searched for its newest change. */
 const LOOK_BACK = 16;
@@ -33,12 +34,14 @@ export function routingOf(
   const firstAndLast = (entity: string): readonly StoredEvent[] => {
     const filter = { entity, stream: 'config', until } as const;
     const [page = []] = log.pages({ ...filter, limit: LOOK_BACK }, { reverse: true });
-    // The mark of a site's service changes no traffic.
-    const last = page.filter(({ type }) => type !== 'service.site_link_set');
+    // The mark or the ID of a connection changes no traffic.
+    const last = page.filter(({ type }) => !/^service\.(site_link|connection)_set$/.test(type));
+    const causes = [...impliedPages(log, { entity, types: ['service.created'] })].flat();
     const winners = last
       .slice(0, 1)
       .flatMap((event) => contested(event).flatMap((one) => log.get(one.winner) ?? []));
     return [
+      ...causes.flatMap(({ id, position }) => (position <= until && log.get(id)) || []),
       ...log.read({ ...filter, limit: 1 }),
       ...last.slice(0, 1),
       ...last.toSorted(compareStamps).slice(-1),

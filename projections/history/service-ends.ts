@@ -1,9 +1,11 @@
 /** The peers that have been entries and exits of services, and the crashes of an exit. */
+
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { Work } from '../../src/scheduling/slices.ts';
+import { servicePages } from './service-events.ts';
 
-type Log = Pick<LogReader, 'pages' | 'origin'>;
+type Log = Pick<LogReader, 'pages' | 'origin' | 'claims'>;
 
 const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set'];
 
@@ -11,7 +13,7 @@ const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set']
 export function* endsEver(log: Log, services?: readonly string[]) {
   const [entries, exits] = [new Set<string>(), new Set<string>()];
   for (const scope of services?.map((entity) => ({ entity })) ?? [{}])
-    for (const page of log.pages({ ...scope, types: SETTINGS })) {
+    for (const page of servicePages(log, { ...scope, types: SETTINGS })) {
       for (const { data } of page) {
         if ('source_peer_id' in data && data.source_peer_id) entries.add(data.source_peer_id);
         if ('target_peer_id' in data && data.target_peer_id) exits.add(data.target_peer_id);
@@ -25,7 +27,7 @@ export function* endsEver(log: Log, services?: readonly string[]) {
 /** By service: the sides, `entry` and `exit`, that a peer has had at any time. */
 export function* sidesEver(log: Log, peer: string): Work<ReadonlyMap<string, ReadonlySet<string>>> {
   const sides = new Map<string, Set<string>>();
-  for (const page of log.pages({ types: SETTINGS })) {
+  for (const page of servicePages(log, { types: SETTINGS })) {
     for (const { entity, data } of page) {
       const add = (side: string) => sides.set(entity, (sides.get(entity) ?? new Set<string>()).add(side));
       if ('source_peer_id' in data && data.source_peer_id === peer) add('entry');
@@ -41,7 +43,7 @@ export function* sidesEver(log: Log, peer: string): Work<ReadonlyMap<string, Rea
 export function* crashesAsExit(log: Log, entity: string): Work<readonly AnyEvent[]> {
   const events: AnyEvent[] = [];
   for (const filter of [{ entity, types: [...SETTINGS, 'service.deleted'] }, { types: ['agent.crashed'] }])
-    for (const page of log.pages(filter)) {
+    for (const page of servicePages(log, filter)) {
       events.push(...page);
       yield;
     }

@@ -11,10 +11,11 @@ import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { Fold } from '../fold.ts';
-import { linkPriority } from '../sites/links.ts';
+import { connectionPriority } from '../sites/connections.ts';
 import { hasDeparted } from '../sites/view.ts';
 import type { SitesView, SiteView, Views } from '../views.ts';
 import type { History } from './life.ts';
+import { impliedPages } from './service-events.ts';
 
 /** The events of one request are no further apart. */
 export const REQUEST_MS = 5_000;
@@ -113,14 +114,18 @@ function createUpkeepTest(log: History): (event: AnyEvent) => boolean {
   const known = new Map<string, boolean>();
   return ({ type, entity, data }) => {
     if (!/^(service|route)\./.test(type)) return false;
+    if (type === 'service.connection_set') return true;
     if (type === 'service.updated' && Object.keys(data).some((key) => !/^(name|target_peer_id)$/.test(key)))
       return false;
     const service = ('service_id' in data ? data.service_id : entity) as ServiceId;
     if (!known.has(service)) {
-      const [first] = log.read({ types: ADDS_ROUTE, service, limit: 1 });
+      const [first] = [
+        ...[...impliedPages(log, { types: ADDS_ROUTE, service })].flat(),
+        ...log.read({ types: ADDS_ROUTE, service, limit: 1 }),
+      ];
       known.set(
         service,
-        first?.type === 'route.site_added' && first.data.priority <= linkPriority({ is_direct: true }),
+        first?.type === 'route.site_added' && first.data.priority <= connectionPriority({ is_direct: true }),
       );
     }
     return known.get(service) === true;
@@ -148,12 +153,16 @@ export function* siteChangesIn(
     const pairs = [...sites].map((id) => [before.get(id), after.get(id)] as const);
     const texts = pairs.flatMap(([was, is]) => siteText(was, is, fold.peers, name) ?? []);
     if (texts.length + own.length === 0) return undefined;
+    // The first connection of the sites has nothing to retire.
+    const told = own.filter(
+      ({ type }) => type !== 'site.services_retired' || texts.length + own.length === 1,
+    );
     const hasNewServices =
       own.some(({ type }) => type !== 'site.networks_released') ||
       pairs.some(([was, is]) => was?.name !== is?.name || String(was?.gateways) !== String(is?.gateways));
     const gateways = new Set([...leavers, ...pairs.flat().flatMap((site) => site?.gateways ?? [])]);
     return {
-      text: printable([...texts, ...own.map((event) => describeEvent(event, nameOf))].join('; ')),
+      text: printable([...texts, ...told.map((event) => describeEvent(event, nameOf))].join('; ')),
       covers(stored) {
         const event = log.check(stored);
         if (!isChecked(event)) return false;

@@ -119,7 +119,18 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
   /** The last event of the present request about each route. Traffic never meets a state between two events of one request. */
   const touched = new Map<RouteKey, StoredEvent>();
   let request: string | undefined;
+  /** The last event of the present request that may have changed the connections between the sites. */
+  let ofSites: StoredEvent | undefined;
+  let connections = fold.connections();
   function endRequest(): void {
+    const [was, cause] = [connections, ofSites];
+    if (cause !== undefined) connections = fold.connections();
+    for (const [id, one] of cause ? [...was.byId, ...connections.byId] : [])
+      for (const { key } of was.byId.get(id) === connections.byId.get(id)
+        ? []
+        : fold.routes.ofService(id).concat(one.routes))
+        touched.set(key, cause as StoredEvent);
+    ofSites = undefined;
     for (const [key, event] of touched) followRoute(key, event);
     touched.clear();
   }
@@ -133,6 +144,8 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
       fold.apply(event);
       if (entity.startsWith('rte_')) touched.set(entity as RouteKey, event);
       if (OF_SITES.test(type)) followSites(event);
+      if (OF_SITES.test(type) || (type === 'service.connection_set' && ofSites === undefined))
+        ofSites = event;
       if (type.startsWith('access.rule_')) followRule(event);
     }
   endRequest();

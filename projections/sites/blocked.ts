@@ -14,17 +14,12 @@ type Gateway = Pick<PeerView, 'membership' | 'site_id'>;
 
 const keyOf = ({ cidr, site_id }: BlockedNetwork): string => `${site_id} ${cidr}`;
 
-/** @param stripped the sites that lose a service. If such a site has no gateway, that service was blocking its networks. */
-export function blockedAfter(
-  before: SitesView,
-  after: SitesView,
-  stripped: ReadonlySet<string> = new Set(),
-): readonly BlockedNetwork[] {
+export function blockedAfter(before: SitesView, after: SitesView): readonly BlockedNetwork[] {
   function hasLeft({ id, gateways }: SiteView, cidr: Cidr): boolean {
     const site = after.get(id);
     if (after.layout === undefined || site === undefined || !site.networks.some((one) => isWithin(cidr, one)))
       return true;
-    return site.gateways.length === 0 && (gateways.length > 0 || stripped.has(id));
+    return site.gateways.length === 0 && gateways.length > 0;
   }
   const left = (before.layout ? before.all : []).flatMap((site) =>
     site.networks.flatMap((cidr) => (hasLeft(site, cidr) ? { cidr, site_id: site.id } : [])),

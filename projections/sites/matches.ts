@@ -2,25 +2,17 @@
  * The traffic of routes that name sites. Such a route stands for one match for each network of the site. A match is the route's own
  * row, key and number included, with both sides as addresses. Every reader of a route's traffic reads its matches. Pure.
  */
-import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import { type AnyChoice, fullChoice } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES, namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
 import { isOlder } from '../../src/vocabulary/version.ts';
 import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import type { PeerView, RouteView, SitesView, Views } from '../views.ts';
-import { exceptedNetworks, isForInternet } from './internet.ts';
+import { exceptedNetworks, isForInternet } from './stored-exceptions.ts';
+import { networksReached, tableOf } from './table.ts';
 
 type Route = Prefixes & RouteSites & AnyChoice;
-
-/** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
-export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
-  const own = entry && sites.all.find(({ gateways }) => gateways.includes(entry));
-  const reached = new Set(
-    named === ALL_SITES ? sites.all.flatMap(({ networks }) => networks) : sites.get(named)?.networks,
-  );
-  return [...reached].filter((cidr) => !own?.networks.includes(cidr));
-}
 
 /** Its matches change with the sites. */
 export const followsSites = (route: Route): boolean => namesSites(route) || isForInternet(route);
@@ -33,10 +25,23 @@ type State = Partial<Pick<Views, 'sites'>> & {
 export const exceptsSites = (version: string | undefined): boolean =>
   version === undefined || !isOlder(version, '1.11.0');
 
-function sparesSites({ peers }: State, sites: SitesView, entry: PeerId | undefined): boolean {
-  if (entry === undefined || sites.layout === undefined) return false;
-  const isGateway = sites.all.some(({ gateways }) => gateways.includes(entry));
-  return isGateway && exceptsSites(peers?.get(entry)?.agent_version);
+const isConnected = (sites: SitesView, entry: PeerId | undefined): boolean =>
+  sites.layout !== undefined && tableOf(sites).siteOf(entry) !== undefined;
+
+const sparesSites = ({ peers }: State, sites: SitesView, entry: PeerId | undefined): boolean =>
+  !sites.hasTable && isConnected(sites, entry) && exceptsSites(entry && peers?.get(entry)?.agent_version);
+
+/** Whether the table of sites ranks the routes of this entry (desired/precedence.ts). */
+export const isRankedBySites = (sites: SitesView, entry: PeerId | undefined): boolean =>
+  sites.hasTable && isConnected(sites, entry);
+
+export const siteLengthOf = (sites: SitesView, entry: PeerId | undefined, { dest_cidr }: Prefixes) =>
+  dest_cidr !== null && isRankedBySites(sites, entry) ? tableOf(sites).lengthAround(dest_cidr) : undefined;
+
+/** The match with its place in the table of sites. */
+export function ranked<Row extends Prefixes>(sites: SitesView, entry: PeerId | undefined, match: Row): Row {
+  const site_length = siteLengthOf(sites, entry, match);
+  return site_length === undefined ? match : { ...match, site_length };
 }
 
 function expand<Row extends Route>(
@@ -58,10 +63,9 @@ function expand<Row extends Route>(
     .filter(matchesTraffic);
 }
 
-/** Null for a list that does not follow the sites. */
 const expanded = new WeakMap<
   readonly Route[],
-  { readonly sites: SitesView; readonly terms: string; readonly matches: readonly Route[] } | null
+  { readonly sites: SitesView; readonly terms: string; readonly matches: readonly Route[] }
 >();
 
 /** The same array until the routes or the sites change. */
@@ -70,16 +74,16 @@ export function matchesAmong<Row extends Route>(
   state: State,
   entry: PeerId | undefined,
 ): readonly Row[] {
-  if (!expanded.has(routes) && !routes.some(followsSites)) expanded.set(routes, null);
-  const known = expanded.get(routes);
-  if (known === null || state.sites === undefined) return routes;
-  const sites = state.sites();
-  const spares = routes.some(isForInternet) && sparesSites(state, sites, entry);
+  const sites = state.sites?.();
+  if (sites === undefined) return routes;
+  const spares = sparesSites(state, sites, entry);
   const terms = `${entry} ${spares}`;
+  const known = expanded.get(routes);
   if (known?.sites === sites && known.terms === terms) return known.matches as readonly Row[];
-  const matches = routes.flatMap((route) =>
-    followsSites(route) ? expand(route, sites, entry, spares) : route,
-  );
+  const all = routes.some(followsSites)
+    ? routes.flatMap((route) => (followsSites(route) ? expand(route, sites, entry, spares) : route))
+    : routes;
+  const matches = isRankedBySites(sites, entry) ? all.map((match) => ranked(sites, entry, match)) : all;
   expanded.set(routes, { sites, terms, matches });
   return matches;
 }

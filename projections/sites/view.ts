@@ -2,7 +2,7 @@
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { changedIn } from '../../src/vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
-import type { BlockedNetwork, PeerView, SiteLayout, SiteRecord, SitesView } from '../views.ts';
+import type { BlockedNetwork, PeerView, SiteRecord, SitesView } from '../views.ts';
 import { layoutAmong } from './layout.ts';
 
 type Gateway = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks'>;
@@ -19,7 +19,7 @@ export const servedNetworks = (sites: SitesView['all']) =>
 /** `past` answers for deleted sites and former gateways. */
 export function sitesView(
   records: readonly SiteRecord[],
-  layout: SiteLayout | undefined,
+  { layout, hasTable }: Pick<SitesView, 'layout' | 'hasTable'>,
   peers: readonly Gateway[],
   blocked: readonly BlockedNetwork[],
   past?: Pick<SitesView, 'nameOf' | 'hasHad'>,
@@ -43,6 +43,7 @@ export function sitesView(
     all,
     blocked: blocked.filter(({ cidr }) => !served.has(cidr)).sort((a, b) => (a.cidr < b.cidr ? -1 : 1)),
     layout: layoutAmong(layout, (id) => byId.has(id)),
+    hasTable,
     get: (id) => byId.get(id),
     nameOf: (id) => byId.get(id)?.name ?? past?.nameOf(id),
     hasHad: (peer) => past?.hasHad(peer) ?? false,

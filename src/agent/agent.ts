@@ -24,6 +24,7 @@ import { createPair, type Pair } from './pair.ts';
 import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
+import { createRetirement } from './retirement.ts';
 import { createRunRecord } from './run-record.ts';
 import { createSafeDefaults } from './safe-defaults.ts';
 import { wireSilences } from './silences.ts';
@@ -156,6 +157,7 @@ async function assemble(
     await undo.start('watch of the shared address', sharedAddress);
     await undo.start('watch of the pair', pair);
     await undo.start('safe defaults', createSafeDefaults(core, api.ownChanges.makeSafe));
+    await undo.start('retirement of stored connections', createRetirement(core, decisions.executor));
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

@@ -1,6 +1,7 @@
 /** The part of the sites' answers that follows from the log alone, and so is also known for a past moment. */
 import type { Static } from 'typebox';
-import { branchOf, linkServices, missingLinks } from '../../projections/sites/links.ts';
+import { connectionsIn, missingConnections } from '../../projections/sites/stored-connections.ts';
+import { branchOf } from '../../projections/sites/table.ts';
 import type { SiteView, Views } from '../../projections/views.ts';
 import { requirePeer } from '../commands/peers.ts';
 import { changedIn } from '../vocabulary/setting.ts';
@@ -22,8 +23,8 @@ export function shownLayout(views: Views): Static<typeof SiteLayout> | null {
 
 export function configuredSites(views: Views): (site: SiteView) => Static<typeof ConfiguredSite> {
   const { layout } = views.sites();
-  const links = Map.groupBy(linkServices(views), branchOf);
-  const unlinked = new Set(missingLinks(views).flatMap((link) => (link.is_direct ? [] : branchOf(link))));
+  const links = Map.groupBy(connectionsIn(views), branchOf);
+  const unlinked = new Set(missingConnections(views).flatMap((one) => (one.is_direct ? [] : branchOf(one))));
   return ({ id, name, networks, shared_address, gateways, ...added }) => ({
     id,
     name,

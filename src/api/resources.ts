@@ -2,6 +2,7 @@ import type { Fallback } from '../../events/text/fallback-text.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { credentialName } from '../../projections/names.ts';
 import { matchesOfRoute } from '../../projections/sites/matches.ts';
+import { connectionOf, countServices } from '../../projections/sites/stored-connections.ts';
 import type {
   CredentialView,
   LockView,
@@ -166,6 +167,7 @@ export function serviceResource(
   const deviations = verdict.faults.flatMap(({ counted, since }) =>
     counted && since ? { ...counted, since } : [],
   );
+  const connection = connectionOf(context.views, service);
   const hasInterface = service.requires_interface;
   const isUp =
     hasInterface && service.source_peer_id === context.identity.peerId && status.network.state === 'applied';
@@ -186,6 +188,7 @@ export function serviceResource(
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
     on_failure: service.on_failure,
     ...addedValues(service),
+    ...(connection && { connects: { site_id: connection.from, to_site_id: connection.to } }),
     route_count: context.views.routes.countOf(service.id),
     routes: lazyList(routes, (route) => routeResource(context.views, route)),
     created_at: service.created_at,
@@ -297,7 +300,7 @@ export function licenseResource(context: ApiContext) {
     nodes: views.peers
       .list()
       .filter(({ membership }) => membership === 'member' || membership === 'set_aside').length,
-    services: views.services.size,
+    services: countServices(views),
   };
 }
 

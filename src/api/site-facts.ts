@@ -1,10 +1,9 @@
-/** Compares the sites with their services, this host's LANs, and the clients that an exit has refused. Pure. */
+/** Compares the sites with this host's LANs, and with the clients that an exit has refused. Pure. */
 
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import { isHub } from '../../projections/sites/layout.ts';
-import { branchOf, missingLinks } from '../../projections/sites/links.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
 import type { Views } from '../../projections/views.ts';
@@ -91,14 +90,12 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const isFull = views.peers.get(host.id)?.role === undefined;
   const concerns = ({ gateways }: { readonly gateways: readonly PeerId[] }) =>
     isFull || gateways.includes(host.id);
-  const missing = missingLinks(views);
   return {
     sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
       id,
       name,
       gateways: gateways.length,
       hasSharedAddress: shared_address !== null,
-      lacksService: missing.some((link) => branchOf(link) === id),
     })),
     undeclared:
       all.length === 0

@@ -1,7 +1,7 @@
 /** The metrics by site. Only a full member keeps contact with every site, so only it reports their states. */
 import { Gauge } from 'prom-client';
 import { isLimited } from '../../projections/roles.ts';
-import { linkServices } from '../../projections/sites/links.ts';
+import { connectionsIn } from '../../projections/sites/stored-connections.ts';
 import { traceFindings } from '../../projections/verdict/lost-sites.ts';
 import { rosterOf, type SiteList } from '../../projections/verdict/roster.ts';
 import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
@@ -110,7 +110,7 @@ export function registerSiteMetrics(context: ApiContext): void {
     ['service', 'name', 'site', 'to_site'],
     () => {
       const { nameOf } = views.sites();
-      return linkServices(views)
+      return connectionsIn(views)
         .filter(({ entry }) => entry === identity.peerId)
         .map(({ service, from, to }) => [
           { service: service.id, name: service.name, site: nameOf(from) ?? from, to_site: nameOf(to) ?? to },

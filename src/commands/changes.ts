@@ -1,6 +1,6 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import { linkBetween } from '../../projections/sites/links.ts';
-import type { Views } from '../../projections/views.ts';
+import { connectionsIn, takesWholeSite } from '../../projections/sites/stored-connections.ts';
+import type { RouteView, Views } from '../../projections/views.ts';
 import type { Work } from '../scheduling/slices.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
@@ -22,8 +22,10 @@ import {
   decideUpdateService,
   type ServiceChange,
 } from './services.ts';
+import { changingSites } from './sites/connections.ts';
+import { narrowingRefusal } from './sites/fixed-parts.ts';
 import { type LayoutSettings, setLayout } from './sites/layout.ts';
-import { markEvent, relink } from './sites/links.ts';
+import { invalid } from './sites/lookup.ts';
 import type { SiteSettings } from './sites/settings.ts';
 import { createSite, deleteSite, updateSite } from './sites/sites.ts';
 import { type Transaction, transactionOn } from './staged-views.ts';
@@ -41,6 +43,7 @@ export type Change =
       readonly kind: 'create_service';
       readonly settings: ServiceChange & { readonly target_peer_id: string };
       readonly routes: readonly RouteSettings[];
+      /** It creates nothing, but changes the connection that has these ends. */
       readonly connects_sites?: boolean;
     }
   | { readonly kind: 'update_service'; readonly id: ServiceId; readonly settings: ServiceChange }
@@ -65,24 +68,27 @@ export function* decideChanges(
   keepsServices = false,
 ): Work<Decision<null>> {
   const transaction = transactionOn(views);
-  for (const [index, change] of changes.entries()) {
-    if (index > 0) yield;
-    // Interfaces are named by the time in a service's id, to the millisecond: each gets one of its own.
-    const at = { ...context, now: context.now + index };
-    try {
-      yield* transaction.add(
-        yield* decideOne(transaction, change, change.kind === 'create_service' ? at : context, keepsServices),
-      );
-    } catch (error) {
-      throw error instanceof ArcticError ? located(error, index) : error;
+  function* deciding(on: Transaction, from: number, until: number): Work {
+    for (const [offset, change] of changes.slice(from, until).entries()) {
+      const index = from + offset;
+      if (index > 0) yield;
+      // Interfaces are named by the time in a service's id, to the millisecond: each gets one of its own.
+      const at = { ...context, now: context.now + index };
+      try {
+        yield* on.add(
+          yield* decideOne(on, change, change.kind === 'create_service' ? at : context, keepsServices),
+        );
+      } catch (error) {
+        throw error instanceof ArcticError ? located(error, index) : error;
+      }
     }
   }
-  if (!keepsServices)
-    yield* relink(
-      transaction,
-      context,
-      changes.some(({ kind }) => kind === 'connect_sites'),
-    );
+  // The connections follow all changes of sites at once, so one that ends and begins again keeps its settings.
+  const isOfSites = ({ kind }: Change): boolean => /_sites?$/.test(kind);
+  const [first, end] = [Math.max(0, changes.findIndex(isOfSites)), changes.findLastIndex(isOfSites) + 1];
+  yield* deciding(transaction, 0, first);
+  if (end > 0) yield* changingSites(transaction, context, (inner) => deciding(inner, first, end));
+  yield* deciding(transaction, end, changes.length);
   return { events: transaction.events, result: null };
 }
 
@@ -116,12 +122,10 @@ function* decideOne(
     case 'update_peer':
       return decideUpdatePeer(views, change.id, change.settings, context).events;
     case 'create_service': {
+      if (change.connects_sites) return yield* decideConnection(transaction, change, context);
       const { events, result } = decideCreateService(views, change.settings, context);
       if (change.routes.length === 0) return events;
       yield* add(events);
-      const service = change.connects_sites ? views.services.get(result) : undefined;
-      const link = service && linkBetween(views, service);
-      if (link) yield* add([markEvent(result, link.dest_site_id)]);
       return (yield* addRoutes(result, change.routes)).events;
     }
     case 'update_service':
@@ -135,6 +139,31 @@ function* decideOne(
     case 'delete_route':
       return decideDeleteRoute(views, change.service, change.number, context).events;
   }
+}
+
+/** An earlier change of the transaction may have begun the connection, so the caller cannot know its ID. */
+function* decideConnection(
+  { views, add }: Transaction,
+  { settings, routes }: Extract<Change, { kind: 'create_service' }>,
+  context: DecisionContext,
+): Work<readonly AnyNewEvent[]> {
+  const { source_peer_id, target_peer_id, fallback_peer_ids: _, ...chosen } = settings;
+  const site = views.peers.get(target_peer_id as PeerId)?.site_id;
+  const connection = connectionsIn(views).find(({ entry, to }) => entry === source_peer_id && to === site);
+  if (connection === undefined)
+    throw invalid(
+      '/connects_sites',
+      "the sites of these two peers have no connection. Check 'arctic sites list'.",
+    );
+  const { service, dest_site_id } = connection;
+  const far = [dest_site_id, views.sites().nameOf(dest_site_id)];
+  const added = routes.filter(
+    ({ dest_site, source_site, ...route }) =>
+      !(dest_site && far.includes(dest_site) && !source_site && takesWholeSite(route as Partial<RouteView>)),
+  );
+  if (added.length === routes.length) throw narrowingRefusal(views, connection);
+  yield* add(decideUpdateService(views, service.id, chosen, context).events);
+  return (yield* decideAddRoutes(views, service.id, added, context)).events;
 }
 
 function located(error: ArcticError, index: number): ArcticError {

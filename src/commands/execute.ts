@@ -19,7 +19,7 @@ import { explained } from './reason.ts';
 import { requireUpgradedMembers } from './release-gate.ts';
 import { restating } from './restate.ts';
 import { requireOwnFacts, requiringSiteRights } from './site-rights.ts';
-import { siteRecords } from './sites/records.ts';
+import { blockEvents } from './sites/blocked.ts';
 
 /** Who asks, and under which conditions. */
 export interface CommandRequest {
@@ -127,7 +127,7 @@ export function createExecutor(deps: {
           ? events
           : yield* restating(views, localPeer, { ...decision, events }, checkRights);
       if (written.length === 0 && !request.dryRun) return { events: [], result };
-      const records = yield* siteRecords(views, localPeer, events);
+      const records = yield* blockEvents(views, localPeer, events);
       const transaction = explained(views, localPeer, written.concat(records), request.reason);
       yield* checkRights(events);
       requireUpgradedMembers(views, records);

@@ -23,6 +23,15 @@ export const versionsText = (members: readonly PeerView[]): string =>
     .map(({ name, agent_version }) => `${name} runs ${agent_version ?? 'an unknown version'}`)
     .join(', ');
 
+/** A host before the gate would find no service between the sites, and send their traffic unencrypted. */
+export function requireReadsSites(views: Pick<Views, 'sites'>, host: { readonly version: string }): void {
+  if (!views.sites().hasTable || !isOlder(host.version, GATED_VERSION)) return;
+  throw new ArcticError(
+    'INVALID_REQUEST',
+    `the sites of this cluster need v${GATED_VERSION} on every member, and the joining host runs an earlier version. Run 'arctic agent upgrade' there, and join again.`,
+  );
+}
+
 /** The first release that reads an event. Undefined if every member does. */
 const releaseOf = (event: AnyNewEvent): string | undefined =>
   NEW_EVENT_TYPES.has(event.type) ? GATED_VERSION : sharedRowOf(event)?.since;

@@ -73,7 +73,7 @@ function narrowing(views: Views, kept: RouteView, dropped: RouteView | undefined
 /** A narrower route that replaced a wider one is added again. Otherwise its traffic would leave unencrypted. */
 function repeatedIn(views: Views, service_id: ServiceId, cuts: readonly AnyEvent[]): readonly AnyNewEvent[] {
   const routes = [...Map.groupBy(cuts, ({ entity }) => entity as RouteKey)].map(([key, events]) => {
-    const kept = views.routes.get(key);
+    const kept = views.connections().routes.has(key) ? undefined : views.routes.get(key);
     const dropped = afterAll(kept ?? { key }, events);
     return { key, events, kept, dropped, cut: kept ? narrowing(views, kept, dropped) : [] };
   });
@@ -99,9 +99,11 @@ function repeatedIn(views: Views, service_id: ServiceId, cuts: readonly AnyEvent
 /** `cuts` may have the same history several times, from several members. */
 export function repeatedRoutes(views: Views, cuts: readonly AnyEvent[]): readonly AnyNewEvent[] {
   const events = [...new Map(cuts.map((event) => [event.id, event])).values()];
+  const isOperators = (id: ServiceId): boolean =>
+    views.services.get(id) !== undefined && !views.connections().byId.has(id);
   const deletions = events.filter(
     ({ type, entity }) =>
-      (type === 'service.deleted' && views.services.get(entity as ServiceId)) ||
+      (type === 'service.deleted' && isOperators(entity as ServiceId)) ||
       (type === 'site.deleted' && views.sites().get(entity)),
   );
   const deleted = new Set(deletions.map(({ entity }) => entity));

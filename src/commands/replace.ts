@@ -1,4 +1,4 @@
-/** A new peer takes the place of an old one. Its services move by events of released types, so agents of any version follow. */
+/** A new peer takes the place of an old one. */
 
 import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -15,8 +15,9 @@ import { requireChangeable } from './gate.ts';
 import { absenceOf, decideRemovePeer, decideUpdatePeer, isMember, requirePeer } from './peers.ts';
 import { roleEvents } from './roles.ts';
 import { decideUpdateService, type ServiceChange } from './services.ts';
+import { carrySettingsOver } from './sites/connections.ts';
 import { gatewayEvents } from './sites/gateways.ts';
-import { stageViews, withPeer } from './staged-views.ts';
+import { transactionOn, withPeer } from './staged-views.ts';
 import { uplinkEvents } from './uplinks.ts';
 
 /** Replaces a peer by a member. The successor of a limited peer is limited. `lastSeq`: see `decideRemovePeer`. */
@@ -77,30 +78,24 @@ export function* decideHandOver(
   lastSeq: number,
   context: DecisionContext,
 ): Work<Decision<Withdrawal>> {
-  const staged = stageViews(withPeer(views, { ...old, client_networks: [] }));
+  const { views: after, events, add } = transactionOn(withPeer(views, { ...old, client_networks: [] }));
   const networks = successor.client_networks ?? old.client_networks;
   const site = old.site_id && views.sites().get(old.site_id);
-  const events = [
-    ...(site
+  yield* add(
+    site
       ? gatewayEvents(
           views,
           site,
           [...site.gateways.filter((id) => id !== old.id && id !== successor.id), successor.id],
           networks ?? [],
         )
-      : clientNetworkEvents(successor, networks)),
-  ];
-  yield* staged.staging(events);
-  for (const service of views.services.list()) {
-    if (![service.source_peer_id, ...namedExits(service)].includes(old.id)) continue;
-    const moved = decideUpdateService(
-      staged.views,
-      service.id,
-      endsAfter(views, service, old, successor),
-      context,
-    );
-    yield* staged.staging(moved.events);
-    events.push(...moved.events);
+      : clientNetworkEvents(successor, networks),
+  );
+  yield* carrySettingsOver({ base: views, views: after, events, add }, context);
+  for (const service of after.services.list()) {
+    if (service.connects || ![service.source_peer_id, ...namedExits(service)].includes(old.id)) continue;
+    const moved = decideUpdateService(after, service.id, endsAfter(views, service, old, successor), context);
+    yield* add(moved.events);
     yield;
   }
   const removal =

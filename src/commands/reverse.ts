@@ -3,9 +3,9 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { matchesTraffic } from '../../projections/desired/precedence.ts';
 import { clientNetworks } from '../../projections/desired/segments.ts';
-import { isSiteService } from '../../projections/sites/links.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import { ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
+import { connectionOf } from '../../projections/sites/stored-connections.ts';
 import type { RouteView, ServiceView, Views } from '../../projections/views.ts';
 import { isPause, type Work } from '../scheduling/slices.ts';
 import type { ServiceId } from '../vocabulary/brand.ts';
@@ -44,10 +44,10 @@ export function* decideReverseService(
 ): Work<Decision<ServiceId>> {
   requireChangeable(views, context);
   const service = requireService(views, id);
-  if (isSiteService(views, service))
+  if (connectionOf(views, service))
     throw new ArcticError(
       'INVALID_REQUEST',
-      `service ${service.name} needs no reverse: it connects sites, which have both directions. If one is missing, run 'arctic sites connect'.`,
+      `service ${service.name} needs no reverse: it connects sites, which have both directions.`,
     );
   const given = command.client_cidrs?.map((text, i) => networkCidr(text, `/client_cidrs/${i}`));
   const exit = views.peers.get(service.target_peer_id);
@@ -74,7 +74,7 @@ export function* decideReverseService(
     const isBetter =
       command.name === undefined &&
       (toSite
-        ? !isSiteService(views, other) && lacksSite(other).length < toSite.length
+        ? !connectionOf(views, other) && lacksSite(other).length < toSite.length
         : rest.length < lacking.length);
     if (isBetter || (other.name === name && rest.length <= lacking.length))
       [reverse, lacking] = [other, rest];

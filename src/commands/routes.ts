@@ -32,6 +32,7 @@ import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable } from './gate.ts';
 import { choiceData, requireChoice } from './route-choice.ts';
 import { requireService } from './services.ts';
+import { refuseChangingOwnRoute, wideningEvents } from './sites/fixed-parts.ts';
 import { invalid, requireSite } from './sites/lookup.ts';
 
 export interface RouteSettings extends AnyChoice, AddedRouteSettings {
@@ -89,7 +90,15 @@ export function* decideAddRoutes(
             ),
       );
   });
-  return { events: [...settings, ...events], result: routes.map((_, i) => first + i) };
+  const widening = (service.connects ? rules : []).flatMap((rule, i) =>
+    wideningEvents(views, service, {
+      ...rule,
+      key: events[i]?.entity,
+      id: first + i,
+      include_local: false,
+    } as RouteView),
+  );
+  return { events: [...settings, ...events, ...widening], result: routes.map((_, i) => first + i) };
 }
 
 /** The routes of an operator's request, and then the IPv6 twins that the service's entry lacks. */
@@ -181,6 +190,7 @@ export function decideUpdateRoute(
 ): Decision<number> {
   requireChangeable(views, context);
   const route = requireOneRoute(views, serviceId, name);
+  refuseChangingOwnRoute(views, requireService(views, serviceId), route);
   // A network replaces the site of its side, and a site the network.
   const {
     source_cidr = command.source_site ? null : route.source_cidr,
@@ -283,6 +293,7 @@ export function decideDeleteRoute(
 ): Decision<null> {
   requireChangeable(views, context);
   const route = requireOneRoute(views, serviceId, name);
+  refuseChangingOwnRoute(views, requireService(views, serviceId), route);
   return {
     events: [
       { type: 'route.deleted', entity: route.key, data: { service_id: serviceId } },

@@ -1,5 +1,6 @@
 import { ulid } from 'ulid';
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { countServices } from '../../projections/sites/stored-connections.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError, type ErrorDetail } from '../vocabulary/errors.ts';
@@ -20,6 +21,7 @@ import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable, requireUnexpired } from './gate.ts';
 import { isMember } from './peers.ts';
 import { sameValue } from './same-value.ts';
+import { refuseDeletingConnection, refuseMovingConnection } from './sites/fixed-parts.ts';
 
 /** An omitted setting keeps its value, or gets its default on creation. */
 export type ServiceChange = Partial<Settings>;
@@ -31,7 +33,7 @@ const ID_TRIES = 64;
 
 export const interfaceNameOf = (id: ServiceId): string => id.slice(0, INTERFACE_NAME_LENGTH);
 
-/** `isSuccessor`: it takes the place of a site's service, for example because the hub has moved. */
+/** `isSuccessor`: it takes the routes of a connection between sites that has ended, for example because the hub has moved. */
 export function decideCreateService(
   views: Views,
   command: ServiceChange & Pick<Settings, 'target_peer_id'>,
@@ -40,10 +42,14 @@ export function decideCreateService(
 ): Decision<ServiceId> {
   const license = requireChangeable(views, context);
   if (!isSuccessor) requireUnexpired(views, context);
-  if (views.services.size >= license.max_services) {
+  if (
+    !isSuccessor &&
+    views.services.size >= license.max_services &&
+    countServices(views) >= license.max_services
+  ) {
     throw new ArcticError(
       'SERVICE_LIMIT_EXCEEDED',
-      `license ${license.license_id} allows ${license.max_services} services and the cluster has ${views.services.size}; ` +
+      `license ${license.license_id} allows ${license.max_services} services and the cluster has ${countServices(views)}; ` +
         'delete one, or install a license that allows more.',
     );
   }
@@ -83,6 +89,8 @@ export function decideUpdateService(
   );
   // The stored action may differ from the one in force (`failureActionOf`), and must not reappear with the standbys.
   if (changed.has('use_standby')) changed.add('on_failure');
+  if (SETTINGS.some(({ field, kind }) => changed.has(field) && kind.startsWith('peer')))
+    refuseMovingConnection(views, service);
   if (changed.size > 0) checkRules(views, id, settings, changed);
   const events = [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)];
   const showsOthers = SETTINGS.some(
@@ -90,7 +98,10 @@ export function decideUpdateService(
   );
   return {
     events: settings.keep_source && showsOthers ? withKeptSource(views, settings, events, context) : events,
-    named: Object.keys(given).flatMap((field) => eventsOf('service.updated', id, settings, new Set([field]))),
+    // A stored name or end would no longer follow the sites.
+    named: Object.keys(given)
+      .filter((field) => !service.connects || !/^name$|_peer_ids?$/.test(field))
+      .flatMap((field) => eventsOf('service.updated', id, settings, new Set([field]))),
     result: id,
   };
 }
@@ -103,7 +114,7 @@ export function decideDeleteService(
   effect: FlowEffect = {},
 ): Decision<null> {
   requireChangeable(views, context);
-  requireService(views, id);
+  refuseDeletingConnection(views, requireService(views, id));
   // Before the service goes: nothing is told of one that is not there.
   return {
     events: [...flowEvents(id, effect), { type: 'service.deleted', entity: id, data: {} }],

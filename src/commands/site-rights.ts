@@ -6,6 +6,7 @@ import { addsRoute } from '../../events/log/outline.ts';
 import { sharedRowOf } from '../../events/shared-settings.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
+import { connectionOf, countServices } from '../../projections/sites/stored-connections.ts';
 import type { Views } from '../../projections/views.ts';
 import { forEachOf, type Work } from '../scheduling/slices.ts';
 import type { PeerId, RouteKey, ServiceId } from '../vocabulary/brand.ts';
@@ -74,8 +75,10 @@ function commandFor(event: AnyNewEvent): string | undefined {
 
 /** A site holds no more services than the license has left, so all sites together leave the last ones to the full members. */
 function requireShare(views: Views, site: PeerId): void {
-  const own = views.services.list().filter(({ source_peer_id }) => source_peer_id === site).length;
-  const free = requireLicense(views).max_services - views.services.size;
+  const own = views.services
+    .list()
+    .filter((one) => one.source_peer_id === site && !connectionOf(views, one)).length;
+  const free = requireLicense(views).max_services - countServices(views);
   if (own >= free)
     throw limitedRefusal(
       views,

@@ -3,15 +3,18 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
 import { pairKey } from '../../projections/sites/layout.ts';
 import { sitesView } from '../../projections/sites/view.ts';
+import { withConnections } from '../../projections/sites/with-connections.ts';
 import type {
   AccessRuleView,
   Collection,
+  ConnectionRecord,
   PeerView,
   RouteView,
   ServiceView,
   SiteLayout,
   SiteRecord,
   SitesView,
+  StoredServices,
   Views,
 } from '../../projections/views.ts';
 import { isPause, type Work } from '../scheduling/slices.ts';
@@ -37,10 +40,18 @@ interface Overlay<K, V> extends Collection<K, V> {
 function overlay<K, V extends { readonly id: K }>(base: Collection<K, V>): Overlay<K, V> {
   /** A copy of all rows, made at the first change. */
   let copy: Map<K, V> | undefined;
-  const rows = () => (copy ??= new Map(base.list().map((row) => [row.id, row])));
+  let listed: readonly V[] | undefined;
+  function rows(): Map<K, V> {
+    listed = undefined;
+    copy ??= new Map(base.list().map((row) => [row.id, row]));
+    return copy;
+  }
   return {
     get: (id) => (copy ?? base).get(id),
-    list: () => (copy === undefined ? base.list() : [...copy.values()]),
+    list() {
+      listed ??= copy && [...copy.values()];
+      return listed ?? base.list();
+    },
     get size() {
       return (copy ?? base).size;
     },
@@ -67,7 +78,12 @@ const UNWRITTEN = { created_at: '', created_hlc: '' as Hlc, version: 0 } as cons
 const youngest = (count: number): Hlc => `~${String(count).padStart(9, '0')}` as Hlc;
 
 export function stageViews(base: Views, peer?: PeerView): StagedViews {
-  const services = overlay<ServiceId, ServiceView>(base.services);
+  const services = overlay<ServiceId, ServiceView>(base.stored.services);
+  const stagedRecords = new Map<ServiceId, ConnectionRecord>();
+  /** Undefined after a change of a record. */
+  let recordsNow: ReturnType<StoredServices['records']> | undefined;
+  let isRetired = false;
+  const hasTable = (): boolean => isRetired || base.sites().hasTable;
   const peers = overlay<PeerId, PeerView>(base.peers);
   if (peer !== undefined) peers.put(peer.id, peer);
   let records: readonly SiteRecord[] | undefined;
@@ -78,7 +94,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   const sites = (): SitesView =>
     (sitesNow ??= sitesView(
       records ?? base.sites().all,
-      layout === null ? undefined : (layout ?? base.sites().layout),
+      { layout: layout === null ? undefined : (layout ?? base.sites().layout), hasTable: hasTable() },
       peers.list(),
       blocked ?? base.sites().blocked,
       base.sites(),
@@ -92,7 +108,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   /** Every row that was staged, by `prefixKey`. A later change may have replaced it. */
   const byPrefixes = new Map<string, RouteView[]>();
 
-  const isLive = (service: ServiceId): boolean => services.get(service) !== undefined;
+  const isLive = (service: ServiceId): boolean => joined.services.get(service) !== undefined;
   const stagedRoutes = (service: ServiceId): Map<number, RouteView | undefined> => {
     const staged = routes.get(service) ?? new Map<number, RouteView | undefined>();
     routes.set(service, staged);
@@ -108,19 +124,20 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   function* eachOf(service: ServiceId): Iterable<RouteView> {
     if (!isLive(service)) return;
     const staged = routes.get(service);
-    for (const route of base.routes.eachOf(service)) if (!staged?.has(route.id)) yield route;
+    for (const route of base.stored.routes.eachOf(service)) if (!staged?.has(route.id)) yield route;
     for (const route of staged?.values() ?? []) if (route !== undefined) yield route;
   }
   const byNumber = (service: ServiceId, number: number): RouteView | undefined => {
     const staged = routes.get(service);
     if (!isLive(service)) return undefined;
-    return staged?.has(number) ? staged.get(number) : base.routes.byNumber(service, number);
+    return staged?.has(number) ? staged.get(number) : base.stored.routes.byNumber(service, number);
   };
   const countOf = (service: ServiceId): number => {
     if (!isLive(service)) return 0;
-    let count = base.routes.countOf(service);
+    let count = base.stored.routes.countOf(service);
     for (const [number, route] of routes.get(service) ?? [])
-      count += Number(route !== undefined) - Number(base.routes.byNumber(service, number) !== undefined);
+      count +=
+        Number(route !== undefined) - Number(base.stored.routes.byNumber(service, number) !== undefined);
     return count;
   };
   const withPrefixes = (
@@ -131,23 +148,57 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     if (!isLive(service)) return [];
     const staged = routes.get(service);
     return [
-      ...base.routes.withPrefixes(service, source, dest).filter(({ id }) => !staged?.has(id)),
+      ...base.stored.routes.withPrefixes(service, source, dest).filter(({ id }) => !staged?.has(id)),
       ...(byPrefixes.get(prefixKey(service, source, dest)) ?? []).filter(
         (row) => staged?.get(row.id) === row,
       ),
     ];
   };
-  const nextNumber = (service: ServiceId): number => next.get(service) ?? base.routes.nextNumber(service);
+  const nextNumber = (service: ServiceId): number =>
+    next.get(service) ?? base.stored.routes.nextNumber(service);
   const byKey = (key: RouteKey): RouteView | undefined => {
-    const route = base.routes.get(key) ?? added.get(key);
+    const route = base.stored.routes.get(key) ?? added.get(key);
     return route && byNumber(route.service_id, route.id);
   };
 
+  /** As `recordOf` in projections/folds/services.ts. */
+  function stageRecord(id: ServiceId, event: AnyNewEvent): void {
+    const row = services.get(id);
+    const known = stagedRecords.get(id) ?? base.stored.records().get(id);
+    if (
+      known === undefined &&
+      event.type !== 'service.connection_set' &&
+      (row || event.type === 'service.created')
+    )
+      return;
+    const record = known ?? {
+      settings: row ?? {},
+      version: 0,
+      ...(row?.created_hlc && { created_hlc: row.created_hlc }),
+    };
+    const { name: _, ...unnamed } = record.settings;
+    if (event.type === 'service.deleted')
+      stagedRecords.set(id, { settings: {}, version: 0, isDeleted: true });
+    else if (event.type === 'service.connection_set')
+      stagedRecords.set(id, {
+        ...record,
+        settings: unnamed,
+        binding: { ...event.data, order: youngest(stagedRecords.size) },
+      });
+    else if (fieldsWrittenBy(event.type).length > 0)
+      stagedRecords.set(id, {
+        ...record,
+        settings: { ...record.settings, ...(event.data as Partial<ServiceView>) },
+      });
+    recordsNow = undefined;
+  }
+
   function stageService(id: ServiceId, event: AnyNewEvent): void {
+    stageRecord(id, event);
     if (event.type === 'service.created') {
       const { on_failure = 'direct', ...settings } = event.data as EventData['service.created'];
       services.put(id, { ...settings, id, on_failure, updated_at: '', ...UNWRITTEN } as ServiceView);
-    } else if (fieldsWrittenBy(event.type).length > 0 || event.type === 'service.site_link_set') {
+    } else if (fieldsWrittenBy(event.type).length > 0) {
       const row = services.get(id);
       if (row !== undefined) services.put(id, { ...row, ...(event.data as Partial<ServiceView>) });
     } else if (event.type === 'service.deleted') services.delete(id);
@@ -183,7 +234,9 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
 
   function stageSite({ type, entity, data }: AnyNewEvent): void {
     const { all, layout: present } = sites();
-    if (type === 'site.created') records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
+    if (type === 'site.services_retired') isRetired = true;
+    else if (type === 'site.created')
+      records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
     else if (SETS_SITE.includes(type))
       records = all.map((one) => (one.id === entity ? { ...one, ...(data as Partial<SiteRecord>) } : one));
     else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
@@ -222,6 +275,30 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     }
   }
 
+  const stored: StoredServices = {
+    services,
+    records() {
+      if (stagedRecords.size === 0) return base.stored.records();
+      recordsNow ??= new Map([...base.stored.records(), ...stagedRecords]);
+      return recordsNow;
+    },
+    routes: {
+      get: byKey,
+      byNumber,
+      meaningsOf: (service, number) => base.stored.routes.meaningsOf(service, number),
+      numberOf: (key) => added.get(key)?.id ?? base.stored.routes.numberOf(key),
+      eachOf,
+      ofService: (service) => [...eachOf(service)],
+      countOf,
+      withPrefixes,
+      nextNumber,
+      get size() {
+        return services.list().reduce((sum, { id }) => sum + countOf(id), 0);
+      },
+    },
+  };
+  const joined = withConnections({ stored, sites, peers, hasTable, previous: base.connections });
+
   return {
     views: {
       cluster: base.cluster,
@@ -238,21 +315,8 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       untrustedLicense: base.untrustedLicense,
       credentials: base.credentials,
       peers,
-      services,
-      routes: {
-        get: byKey,
-        byNumber,
-        meaningsOf: (service, number) => base.routes.meaningsOf(service, number),
-        numberOf: (key) => added.get(key)?.id ?? base.routes.numberOf(key),
-        eachOf,
-        ofService: (service) => [...eachOf(service)],
-        countOf,
-        withPrefixes,
-        nextNumber,
-        get size() {
-          return services.list().reduce((sum, { id }) => sum + countOf(id), 0);
-        },
-      },
+      stored,
+      ...joined,
     },
     *staging(events) {
       // The setting precedes a new route in the log, and can only be staged after it.

@@ -8,7 +8,7 @@ import type { DecisionContext } from '../commands/decision.ts';
 import { decideImportNothing, refuseOtherPeers } from '../commands/imports.ts';
 import { closingEvents, decideUseInvitation } from '../commands/invitations.ts';
 import { licenseStateAt } from '../commands/license-state.ts';
-import { isBeforeGate } from '../commands/release-gate.ts';
+import { isBeforeGate, requireReadsSites } from '../commands/release-gate.ts';
 import { isUnclaimed } from '../commands/unclaimed.ts';
 import { hashSecret } from '../identity/secrets.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
@@ -121,6 +121,7 @@ export function createAdmission(
       if (union.size > laterIssued(license, candidate.license).max_nodes) return toError(FAILURES.nodeLimit);
       refuseSpent(candidate.license, at.now);
       refuseLesser(license, candidate.license);
+      requireReadsSites(deps.views, candidate);
       const admitted = { ...candidate, invited: invited || invitation !== undefined, consent };
       // Without the event, a member of 1.11 would admit every host that has the license.
       const closure =

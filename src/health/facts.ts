@@ -683,7 +683,6 @@ export interface SiteFacts {
     readonly name: string;
     readonly gateways: number;
     readonly hasSharedAddress: boolean;
-    readonly lacksService: boolean;
   }[];
   /** Networks of other sites that lie in a network of this gateway, such as its modem's. */
   readonly clashes: readonly Record<'site' | 'cidr' | 'device' | 'local', string>[];

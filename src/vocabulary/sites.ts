@@ -47,6 +47,7 @@ export const LAYOUT_TYPES = ['site.layout_set', 'site.standby_hub_set', 'site.li
 export const SITE_TYPES = [
   'site.created',
   'site.deleted',
+  'site.services_retired',
   ...LAYOUT_TYPES,
   'site.networks_blocked',
   'site.networks_released',

@@ -1,6 +1,6 @@
 /** Checks the sites of a file with the agent's decisions, and recognizes the listed services that connect them. */
 
-import { linkName } from '../../../projections/sites/links.ts';
+import { connectionName } from '../../../projections/sites/connections.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
 import { setLinks, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
@@ -17,7 +17,7 @@ import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
 import { hasEndsOf, type Link, linkDefaults, linkRoute, linksOf, overlapsOf } from './spec.ts';
-import { viewsOf, withSites } from './staged.ts';
+import { withSites } from './staged.ts';
 
 /** Gives the agent's refusal a place in the file. A remedy with flags does not apply there. */
 function attempt<Result>(at: Range, refuse: Refuse, decide: () => Result): Result | undefined {
@@ -40,14 +40,6 @@ export function checkSites(
   if (branches_reach && !sites?.some(({ hub }) => hub?.value))
     refuse(branches_reach.at, "branches_reach needs a site with 'hub: true'");
   if (sites === undefined) return undefined;
-  const staged = viewsOf(
-    peers.map(({ name }) => name),
-    [],
-    [],
-  );
-  const members = staged.peers.map((peer, at) =>
-    peers[at]?.role === 'limited' ? { ...peer, role: 'limited' as const } : peer,
-  );
   const hubs = new Map<string, string>();
   const checked: SiteSpec[] = [];
   for (const parsed of sites) {
@@ -72,13 +64,12 @@ export function checkSites(
       ...(links && { links: links.value }),
       ...(covers && { covers: covers.value }),
     };
-    const viewsWith = (site: SiteSpec) => withSites(staged.views, members, [...checked, site]);
+    const viewsWith = (site: SiteSpec) => withSites(peers, [...checked, site]);
     const site = { ...checkValues(parsed, empty, viewsWith(empty), refuse), name: name.value };
     checked.push({ ...site, gateways: checkGateways(parsed, file, viewsWith(site), refuse) });
   }
   const views = withSites(
-    staged.views,
-    members,
+    peers,
     checked.map((site) => ({ ...site, standby_hub: false, links: [] })),
   );
   checkSecondPaths(sites, views, refuse);
@@ -240,7 +231,7 @@ export function withLinkDefaults(
       hasEndsOf(link, { source_peer: one.source_peer.value, target_peer: one.target_peer.value }),
     );
     const routed = between.filter((one) => hasLinkRoute(one, link));
-    const named = between.filter(({ name }) => name.value === linkName(link.entry, link.to));
+    const named = between.filter(({ name }) => name.value === connectionName(link.entry, link.to));
     for (const service of routed.length > 0 ? routed : named) links.set(service, asLink(service, link));
   }
   return services.map((service) => links.get(service) ?? service);

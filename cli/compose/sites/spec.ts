@@ -1,20 +1,14 @@
-/**
- * Sites in cluster.yaml. A plan holds the services between hub and branches, the links, like any other service, so it can be previewed
- * before the peers have joined. This file presents the sites of a file to the agent's rules in projections/sites. Pure.
- */
+/** Presents the sites of cluster.yaml to the agent's rules in projections/sites, so that a plan has an effect before its peers have joined. Pure. */
 
-import { isForInternet } from '../../../projections/sites/internet.ts';
-import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import {
-  linkName,
-  linkPriority,
-  relaysOf,
-  SITE_SERVICE_SETTINGS,
-  type SiteLink,
-  wantedLinks,
-} from '../../../projections/sites/links.ts';
+  CONNECTION_SETTINGS,
+  connectionName,
+  connectionPriority,
+} from '../../../projections/sites/connections.ts';
+import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
+import { type Connection, connectionsAmong, relaysOf } from '../../../projections/sites/table.ts';
 import type { SiteLayout, SitesView } from '../../../projections/views.ts';
 import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
@@ -52,6 +46,7 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
     all,
     blocked: [],
     layout: layoutOf(sites),
+    hasTable: true,
     get: (name) => byName.get(name),
     nameOf: (name) => name,
     hasHad: () => false,
@@ -70,15 +65,16 @@ export const placeIn = (
   links: linkedWith(layout, id).flatMap((other) => nameOf(other) ?? []),
 });
 
-/** The route once for each pair of networks that it stands for. */
+/** Each route once for each pair of networks that it stands for. */
 export function matchesIn<Route extends RouteSpec>(
   sites: SitesView,
   entry: string,
-  route: Route,
+  routes: readonly Route[],
 ): readonly Route[] {
-  if (!hasSite(route) && !isForInternet(route)) return [route];
-  const row = { ...route, source_site_id: route.source_site, dest_site_id: route.dest_site };
-  return matchesAmong([row], { sites: () => sites }, entry as PeerId);
+  const rows = routes.map((route) =>
+    hasSite(route) ? { ...route, source_site_id: route.source_site, dest_site_id: route.dest_site } : route,
+  );
+  return matchesAmong(rows, { sites: () => sites }, entry as PeerId);
 }
 
 export const sitesNamedBy = ({ source_site, dest_site }: Sides): readonly string[] =>
@@ -96,7 +92,7 @@ export function withSitesRenamed<Route extends Sides>(
   }));
 }
 
-export interface Link extends SiteLink {
+export interface Link extends Connection {
   /** The gateways of the far site. */
   readonly exits: readonly string[];
   /** Those of the hubs that pass its traffic on. */
@@ -105,7 +101,7 @@ export interface Link extends SiteLink {
 
 export function linksOf(sites: readonly SiteSpec[]): readonly Link[] {
   const view = viewOf(sites);
-  return wantedLinks(view).map((link) => ({
+  return connectionsAmong(view).map((link) => ({
     ...link,
     exits: view.get(link.to)?.gateways ?? [],
     relays: relaysOf(view, link),
@@ -119,7 +115,7 @@ export const linkRoute = ({
   readonly dest_site_id?: string;
   readonly is_direct?: boolean;
 }): RouteSpec => ({
-  priority: linkPriority({ is_direct }),
+  priority: connectionPriority({ is_direct }),
   source_cidr: null,
   dest_cidr: null,
   dest_site: dest_site_id,
@@ -137,21 +133,6 @@ export const servesLink = (link: Link, service: Ends & Pick<ServiceSpec, 'routes
   hasEndsOf(link, service) &&
   (service.narrowed ?? service.routes.some((route) => isLinkRoute(route, link.dest_site_id)));
 
-/** The far side of a service that the agent lists for a branch. */
-export function farSideOf(
-  { id, source_peer, routes }: ServiceSpec & { readonly id: string },
-  sites: readonly (SiteSpec & { readonly services: readonly string[] })[],
-): string | undefined {
-  const branch = sites.find(({ services }) => services.includes(id));
-  if (branch === undefined) return undefined;
-  // A former gateway is in no list.
-  const leadsThere =
-    !branch.gateways.includes(source_peer) &&
-    (sites.some(({ gateways }) => gateways.includes(source_peer)) ||
-      routes.some(({ dest_site }) => dest_site === branch.name));
-  return leadsThere ? branch.name : ALL_SITES;
-}
-
 export function withNarrowing<Service extends ServiceSpec>(
   service: Service,
   far: string | undefined,
@@ -162,7 +143,7 @@ export function withNarrowing<Service extends ServiceSpec>(
 
 /** The settings of a link where the file gives none. */
 export const linkDefaults = ({ exits, relays }: Link, target_peer = exits[0] ?? '') => ({
-  ...SITE_SERVICE_SETTINGS,
+  ...CONNECTION_SETTINGS,
   target_peer,
   fallback_peers: [...exits, ...relays].filter((exit) => exit !== target_peer),
 });
@@ -171,7 +152,7 @@ export const linkDefaults = ({ exits, relays }: Link, target_peer = exits[0] ?? 
 export const linkService = (link: Link): ServiceSpec => ({
   ...settingsFrom(() => undefined),
   ...linkDefaults(link),
-  name: linkName(link.entry, link.to),
+  name: connectionName(link.entry, link.to),
   source_peer: link.entry,
   routes: [linkRoute(link)],
 });

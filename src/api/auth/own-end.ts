@@ -18,7 +18,7 @@ function serviceOf({ service_id, id, period }: Row): string | undefined {
 export function* keepOwnEnd(
   answer: unknown,
   peer: { readonly id: string; readonly name: string },
-  { log, nameOf }: { readonly log: Pick<LogReader, 'pages' | 'origin'>; readonly nameOf: NameOf },
+  { log, nameOf }: { readonly log: Pick<LogReader, 'pages' | 'origin' | 'claims'>; readonly nameOf: NameOf },
 ): Work {
   let sides: ReadonlyMap<string, ReadonlySet<string>> | undefined;
 

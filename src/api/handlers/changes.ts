@@ -9,7 +9,7 @@ import { type ApiContext, type App, readingCommand } from '../context.ts';
 import { type Change as ChangeSchema, ChangesBody } from '../schemas/changes.ts';
 
 /** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
-export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
+export function changeEndpoints(app: App, { executor, log, views }: ApiContext): void {
   app.post('/v1/changes', { schema: { body: ChangesBody } }, async (request, reply) => {
     const command = await inSlices(readingCommand(request));
     const { events } = await executor.executeInSlices(command, function* (now, at) {
@@ -22,7 +22,15 @@ export function changeEndpoints(app: App, { executor, log }: ApiContext): void {
     const services = events.flatMap((event) =>
       event.type === 'service.created' ? [{ id: event.entity as ServiceId, name: event.data.name }] : [],
     );
-    return reply.send({ count: events.length, services });
+    const connections = new Set(
+      request.body.changes.flatMap((one) => ('connects_sites' in one && one.connects_sites ? one.name : [])),
+    );
+    const connected =
+      connections.size === 0 ? [] : views.services.list().filter(({ name }) => connections.has(name));
+    return reply.send({
+      count: events.length,
+      services: [...services, ...connected.map(({ id, name }) => ({ id, name }))],
+    });
   });
 }
 

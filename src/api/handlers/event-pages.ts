@@ -14,7 +14,7 @@ const BATCH = 128;
 const FEW_ROUTES = 256;
 const FEW_EVENTS = 4 * SPAN;
 
-type EventLog = Pick<Log, 'head' | 'pages' | 'stored' | 'read' | 'entityVersion'>;
+type EventLog = Pick<Log, 'head' | 'pages' | 'stored' | 'read' | 'entityVersion' | 'claims'>;
 type Bounded = ReadFilter & { readonly limit: number };
 type Options = { readonly reverse: boolean };
 

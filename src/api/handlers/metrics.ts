@@ -3,6 +3,7 @@ import { Counter, Gauge, Histogram } from 'prom-client';
 import { relevantServices } from '../../../projections/desired/relevant.ts';
 import { nameOfService } from '../../../projections/names.ts';
 import { isLimited } from '../../../projections/roles.ts';
+import { countServices } from '../../../projections/sites/stored-connections.ts';
 import { isMember } from '../../commands/peers.ts';
 import { evaluate } from '../../health/evaluate.ts';
 import { CONDITIONS } from '../../health/table.ts';
@@ -68,7 +69,9 @@ export function metricEndpoints(app: App, context: ApiContext): void {
     registers,
   }).set({ version: options.version, peer_id: context.identity.peerId }, 1);
   gauge('arctic_log_head', "Position of the newest event in this agent's log.", () => log.head);
-  gauge('arctic_services', 'Number of services in the cluster.', () => views.services.size);
+  gauge('arctic_services', 'Number of services in the cluster, without the connections between sites.', () =>
+    countServices(views),
+  );
   gauge('arctic_routes', 'Number of routes in the cluster.', () => views.routes.size);
   gauge(
     'arctic_members',

@@ -22,7 +22,7 @@ import {
 import { decideRepeats, restrictionsIn } from '../../commands/repeats.ts';
 import { decideReplacePeer } from '../../commands/replace.ts';
 import { covers } from '../../commands/scopes.ts';
-import { relink } from '../../commands/sites/links.ts';
+import { carrySettingsOver } from '../../commands/sites/connections.ts';
 import { transactionOn } from '../../commands/staged-views.ts';
 import { atOnce } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
@@ -158,7 +158,10 @@ export function peerEndpoints(app: App, context: ApiContext): void {
       return {
         ...removal(id, events, result),
         successor: peerResource(context, requirePeer(views, successor)),
-        services: views.services.list().flatMap(({ id, name }) => (moved.has(id) ? [{ id, name }] : [])),
+        services: views.services
+          .list()
+          .filter((one) => moved.has(one.id) || (one.connects && one.target_peer_id === successor))
+          .map(({ id, name }) => ({ id, name })),
       };
     },
   );
@@ -204,7 +207,7 @@ export function peerEndpoints(app: App, context: ApiContext): void {
         from === undefined ? [] : log.chain(id, 'config', from, held).map(log.check).filter(isChecked);
       const transaction = transactionOn(now);
       atOnce(transaction.add([...decision.events, ...decideRepeats(now, restrictionsIn(voided), at)]));
-      atOnce(relink(transaction, at));
+      atOnce(carrySettingsOver(transaction, at));
       return { ...decision, events: transaction.events };
     });
     return removal(id, events, result);

@@ -2,15 +2,15 @@ import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { networksEverNamed } from '../../../projections/history/named-networks.ts';
-import { linkServices } from '../../../projections/sites/links.ts';
+import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { releaseEvents } from '../../commands/sites/blocked.ts';
+import { changingSites } from '../../commands/sites/connections.ts';
 import { unusedGrant } from '../../commands/sites/grant.ts';
 import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
-import { relink } from '../../commands/sites/links.ts';
 import { requireSite } from '../../commands/sites/lookup.ts';
 import { renameParts } from '../../commands/sites/rename.ts';
 import { setLink } from '../../commands/sites/second-paths.ts';
@@ -40,7 +40,7 @@ export function sitePresenter(context: ApiContext): (site: SiteView) => Static<t
   const { views, identity } = context;
   const [configured, nowOf] = [configuredSites(views), servicesNow(context)];
   const ownLinks = Map.groupBy(
-    linkServices(views).filter(({ entry }) => entry === identity.peerId),
+    connectionsIn(views).filter(({ entry }) => entry === identity.peerId),
     ({ to }) => to,
   );
   return (view) => {
@@ -78,18 +78,15 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     request: FastifyRequest,
     decide: (transaction: Transaction, at: DecisionContext) => Work<Result>,
     {
-      repairs = false,
       namedIn,
     }: {
-      readonly repairs?: boolean;
       readonly namedIn?: (after: Views, result: Result) => readonly AnyNewEvent[];
     } = {},
   ) {
     return executor.executeInSlices(commandOf(request), function* (now, at) {
       requireFull(now, at, 'may not change sites');
       const transaction = transactionOn(now);
-      const result = yield* decide(transaction, at);
-      yield* relink(transaction, at, repairs);
+      const result = yield* changingSites(transaction, at, (inner) => decide(inner, at));
       const named = namedIn?.(transaction.views, result) ?? [];
       return { events: transaction.events, named, result, isAuthorized: true };
     });
@@ -99,7 +96,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
 
   app.post('/v1/sites', { schema: { body: SiteBody } }, async (request, reply) => {
     const { events } = await change(request, (transaction, at) => createSite(transaction, request.body, at));
-    return reply.code(201).send(shown(events[0]?.entity ?? ''));
+    return reply.code(201).send(shown(events.find(({ type }) => type === 'site.created')?.entity ?? ''));
   });
 
   app.post(
@@ -107,7 +104,6 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     { schema: { body: ConnectSitesBody }, preValidation: emptyBody },
     async (request) => {
       await change(request, (transaction, at) => setLayout(transaction, request.body, at), {
-        repairs: true,
         namedIn: (after) => namedLayoutEvents(after, request.body),
       });
       return listed();

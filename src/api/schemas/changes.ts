@@ -18,7 +18,7 @@ export const Change = Type.Union([
     connects_sites: Type.Optional(
       Type.Boolean({
         description:
-          'Marks it as the service between a branch and the hub, although its routes are narrower.',
+          'Changes the connection between the sites of these two peers, in place of creating a service. `routes` must have its route to the far side.',
       }),
     ),
   }),
@@ -41,7 +41,7 @@ export const ChangesBody = Type.Object(
     keep_services: Type.Optional(
       Type.Boolean({
         description:
-          'The services and routes do not follow the changes of sites, and a route to 0.0.0.0/0 gets none to ::/0, because the caller changes them itself.',
+          'A deleted site leaves the routes that name it, and a route to 0.0.0.0/0 gets none to ::/0, because the caller changes them itself.',
       }),
     ),
   },

@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { Counted } from '../../../events/catalogue/condition.ts';
-import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { NameField, PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
 import { schemaOf, settingSchemas } from '../../../events/catalogue/service.ts';
 import { RELEASED_FIELDS, SERVICE_FIELDS, type Setting } from '../../vocabulary/service-settings.ts';
 import { CidrText, Nullable, strict, Time, Version } from './fields.ts';
@@ -72,6 +72,16 @@ export const Service = Type.Object(
     interface_name: Nullable(Type.String({ maxLength: 15 })),
     interface_ipv4_cidr: Nullable(CidrText),
     interface_ipv6_cidr: Nullable(CidrText),
+    connects: Type.Optional(
+      Type.Object(
+        { site_id: SiteIdField, to_site_id: SiteIdField },
+        {
+          ...strict,
+          description:
+            'Present if this is the connection from one site to another, which no operator has made.',
+        },
+      ),
+    ),
     route_count: Type.Integer({ minimum: 0 }),
     routes: Type.Array(Route),
     created_at: Time,

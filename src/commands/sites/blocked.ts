@@ -2,12 +2,14 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { blockedAfter } from '../../../projections/sites/blocked.ts';
-import { linkServices } from '../../../projections/sites/links.ts';
 import type { BlockedNetwork, Views } from '../../../projections/views.ts';
-import type { Cidr } from '../../vocabulary/brand.ts';
+import type { Work } from '../../scheduling/slices.ts';
+import type { Cidr, PeerId } from '../../vocabulary/brand.ts';
+import { SITE_TYPES } from '../../vocabulary/sites.ts';
 import { networkCidr } from '../cidr.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
+import { transactionOn } from '../staged-views.ts';
 import { invalid } from './lookup.ts';
 
 const eventsOf = (type: 'site.networks_blocked' | 'site.networks_released', all: readonly BlockedNetwork[]) =>
@@ -15,13 +17,19 @@ const eventsOf = (type: 'site.networks_blocked' | 'site.networks_released', all:
     ([entity, some]): AnyNewEvent => ({ type, entity, data: { networks: some.map(({ cidr }) => cidr) } }),
   );
 
-/** For a change that has turned one state into the other. */
-export function blockEvents(before: Views, after: Views): readonly AnyNewEvent[] {
-  const stripped = linkServices(before).flatMap(({ service, to, is_direct }) =>
-    !is_direct && after.routes.countOf(service.id) === 0 ? to : [],
-  );
+/** The executor appends these to every change, so that `compose` and the removal of a peer need no rule of their own. */
+export function* blockEvents(
+  before: Views,
+  local: PeerId,
+  events: readonly AnyNewEvent[],
+): Work<readonly AnyNewEvent[]> {
+  if (before.peers.get(local)?.role !== undefined || before.sites().all.length === 0) return [];
+  const ofSites = events.filter(({ type }) => SITE_TYPES.includes(type) || type === 'peer.removed');
+  if (ofSites.length === 0) return [];
+  const { views: after, add } = transactionOn(before);
+  yield* add(ofSites);
   const was = before.sites().blocked;
-  const now = blockedAfter(before.sites(), after.sites(), new Set(stripped));
+  const now = blockedAfter(before.sites(), after.sites());
   const without = (all: readonly BlockedNetwork[], others: readonly BlockedNetwork[]) => {
     const known = new Set(others.map(({ cidr }) => cidr));
     return all.filter(({ cidr }) => !known.has(cidr));

@@ -19,7 +19,7 @@ import type { SiteSettings } from './settings.ts';
 import { createSite, updateSite } from './sites.ts';
 
 /**
- * Changes nothing for a gateway, so that setup can be repeated. The caller ends the transaction with `relink`.
+ * Changes nothing for a gateway, so that setup can be repeated. Run it in `changingSites`.
  * @param hubRoutes the private networks in the hub's routing tables
  */
 export function* joinSite(

@@ -1,9 +1,11 @@
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { isAdoptable, isCopyOf, missingLinks } from '../../../projections/sites/links.ts';
-import { networksReached } from '../../../projections/sites/matches.ts';
+import { connectionsIn, isAdoptable } from '../../../projections/sites/stored-connections.ts';
+import { connectionKey, connectionsAmong, networksReached } from '../../../projections/sites/table.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
+import { newRouteKey } from '../../vocabulary/ids.ts';
+import { isNarrowed, isWithin } from '../../vocabulary/net/route-choice.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../vocabulary/sites.ts';
 import { freeName } from '../../vocabulary/text/free-name.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
@@ -12,8 +14,8 @@ import { requireChangeable } from '../gate.ts';
 import { isMember, requirePeer } from '../peers.ts';
 import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
+import { bindingEvents } from './binding.ts';
 import { requireHubGateway } from './gateways.ts';
-import { dropRoute, makeLink } from './links.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
 import { linkEvent, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
 import { createSite } from './sites.ts';
@@ -50,31 +52,47 @@ function* adoptPeers(transaction: Transaction, context: DecisionContext): Work {
   }
 }
 
-/** The oldest ordinary service between two sites that keeps addresses gets the route to the site, in place of its copies. */
-export function* adoptServices(transaction: Transaction, context: DecisionContext): Work {
-  const { views, add } = transaction;
-  for (const link of missingLinks(views).filter(({ is_direct }) => !is_direct)) {
-    const service = views.services
-      .list()
-      .find(
-        (one) =>
-          one.source_peer_id === link.entry &&
-          views.peers.get(one.target_peer_id)?.site_id === link.to &&
-          isAdoptable(one),
+/** The oldest ordinary service that keeps addresses becomes a new connection to or from the hub, and loses its copies of that route. */
+function* adoptServices({ base, views, add }: Transaction, context: DecisionContext): Work {
+  const present = new Set(connectionsIn(base).map(connectionKey));
+  const begun = connectionsAmong(views.sites()).filter(
+    (one) => !one.is_direct && !present.has(connectionKey(one)),
+  );
+  const byEntry = Map.groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
+  for (const connection of begun) {
+    const { entry, to, dest_site_id } = connection;
+    const service = byEntry
+      .get(entry)
+      ?.find(
+        (one) => !one.connects && views.peers.get(one.target_peer_id)?.site_id === to && isAdoptable(one),
       );
     if (service === undefined) continue;
     // While branches are kept apart, a route to another branch is an exception, and stays.
-    const reached = views.sites().layout?.branches_reach === 'hub' ? link.to : link.dest_site_id;
-    const networks = networksReached(views.sites(), reached, link.entry);
-    const isCopy = (route: RouteView): boolean => !namesSites(route) && isCopyOf(networks, route);
-    yield* add(decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events);
-    yield* makeLink(transaction, service.id, link, context);
-    for (const route of views.routes.ofService(service.id).filter(isCopy))
-      yield* dropRoute(transaction, route);
+    const reached = views.sites().layout?.branches_reach === 'hub' ? to : dest_site_id;
+    const networks = networksReached(views.sites(), reached, entry);
+    const isCopy = ({ dest_cidr, ...route }: RouteView): boolean =>
+      !namesSites(route) &&
+      !isNarrowed(route) &&
+      networks.some((cidr) => dest_cidr && isWithin(dest_cidr, cidr));
+    const data = { service_id: service.id };
+    const route = {
+      key: newRouteKey(context.ids),
+      id: views.routes.nextNumber(service.id),
+      source_cidr: null,
+      include_local: false,
+    };
+    yield* add([
+      ...decideUpdateService(views, service.id, { on_failure: 'reject' }, context).events,
+      ...views.routes
+        .ofService(service.id)
+        .filter(isCopy)
+        .map(({ key }): AnyNewEvent => ({ type: 'route.deleted', entity: key, data })),
+      ...bindingEvents(views, connection, service, [route as RouteView]),
+    ]);
   }
 }
 
-/** The caller ends the transaction with `relink`. */
+/** Run it in `changingSites`. */
 export function* setLayout(
   transaction: Transaction,
   settings: LayoutSettings,

@@ -1,13 +1,9 @@
-/** Gives a site's new name to the gateways and services that were named after it. Names that an operator chose stay. */
+/** Gives a site's new name to the gateways that were named after it. Names that an operator chose stay. */
 
-import { linkName, linkServices } from '../../../projections/sites/links.ts';
-import type { Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
-import { freeName } from '../../vocabulary/text/free-name.ts';
 import type { DecisionContext } from '../decision.ts';
 import { decideUpdatePeer, requirePeer } from '../peers.ts';
-import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
 import { invalid, requireSite } from './lookup.ts';
 
@@ -33,17 +29,5 @@ export function* renameParts({ base, views, add }: Transaction, id: SiteId, cont
         `cannot rename gateway ${peer.name} to ${name}: a name has at most ${MAX_NAME} characters. Choose a shorter name.`,
       );
     yield* add(decideUpdatePeer(views, peer.id, { name }, context).events);
-  }
-  const taken = new Set(views.services.list().map(({ name }) => name));
-  for (const { service, entry, to } of linkServices(views)) {
-    const derivedIn = (state: Views) => linkName(state.peers.get(entry)?.name, state.sites().nameOf(to));
-    const [old, fresh] = [derivedIn(base), derivedIn(views)];
-    // A derived name that was taken has a number at its end.
-    if (old === fresh || ![service.name, service.name.replace(/-\d+$/, '')].includes(old)) continue;
-    taken.delete(service.name);
-    const name = freeName(fresh, (one) => taken.has(one));
-    taken.add(name);
-    yield* add(decideUpdateService(views, service.id, { name }, context).events);
-    yield;
   }
 }

@@ -1,4 +1,4 @@
-/** Decides on the standby hub and the direct links. The caller ends the transaction with `relink`. */
+/** Decides on the standby hub and the direct links. Run it in `changingSites`. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { pairKey } from '../../../projections/sites/layout.ts';

@@ -1,4 +1,4 @@
-/** Creates, changes and deletes sites. The caller ends the transaction with `relink`. */
+/** Creates, changes and deletes sites. Run it in `changingSites`. */
 
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
@@ -16,8 +16,8 @@ import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
 import { sameValue } from '../same-value.ts';
 import type { Transaction } from '../staged-views.ts';
+import { dropRoute } from './connections.ts';
 import { gatewayEvents, leavingEvents, networksEvent } from './gateways.ts';
-import { dropRoute } from './links.ts';
 import { invalid, requireSite } from './lookup.ts';
 import { requireFreeName, type SiteSettings, valuesAfter } from './settings.ts';
 
@@ -147,7 +147,7 @@ export function* deleteSite(
   refuseDeletingHub(views, site);
   const gateways = views.peers.list().flatMap(({ id, site_id }) => (site_id === site.id ? id : []));
   for (const { id, source_peer_id } of keepsRoutes ? [] : views.services.list()) {
-    for (const route of views.routes.ofService(id).filter(namesSites))
+    for (const route of views.routes.ofService(id).filter((one) => namesSites(one) && !one.is_derived))
       if (gateways.includes(source_peer_id) || [route.source_site_id, route.dest_site_id].includes(site.id))
         yield* dropRoute(transaction, route);
     yield;
@@ -155,7 +155,12 @@ export function* deleteSite(
   // Other services that keep addresses still need the networks of their entry.
   const heir = views.services
     .list()
-    .find((one) => one.keep_source && site.gateways.includes(one.source_peer_id));
+    .find(
+      (one) =>
+        one.keep_source &&
+        site.gateways.includes(one.source_peer_id) &&
+        (!one.connects || views.routes.ofService(one.id).some(({ is_derived }) => !is_derived)),
+    );
   yield* add([
     ...rulesWithoutSite(views, site.id, context),
     ...gateways.flatMap((id) => leavingEvents(id, id === heir?.source_peer_id ? site.networks : [])),

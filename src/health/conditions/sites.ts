@@ -31,12 +31,7 @@ function undeclared({ site, cidr, isAssumed, refused }: UndeclaredNetwork, facts
   };
 }
 
-function incomplete({
-  name,
-  gateways,
-  hasSharedAddress,
-  lacksService,
-}: SiteFacts['sites'][number]): Instance | undefined {
+function incomplete({ name, gateways, hasSharedAddress }: SiteFacts['sites'][number]): Instance | undefined {
   const site = shellWord(name);
   if (gateways === 0)
     return {
@@ -45,12 +40,6 @@ function incomplete({
         asFullMember('Invite a new gateway.', `arctic peers invite --site ${site}`),
         asFullMember('Or delete the site and its routes.', `arctic sites delete ${site}`),
       ],
-    };
-  if (lacksService)
-    return {
-      severity: 'critical',
-      text: `site ${name} lacks a service to or from the hub. That traffic is not carried, and may leave unencrypted.`,
-      steps: [asFullMember('Create the missing services.', 'arctic sites connect')],
     };
   if (gateways === 1 || hasSharedAddress) return undefined;
   return {

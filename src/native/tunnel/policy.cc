@@ -99,9 +99,13 @@ bool Policy::Side::Read(Reader& in, const Side* previous, const Side* common) {
     const bool narrowed = block->choice_width != 0;
     if (narrowed && block->choice_width != address) return false;
     const Class* last = classes.empty() || classes.back().service != kNoService ? nullptr : &classes.back();
-    if (last == nullptr || last->family != family || last->source != source || last->dest != dest || last->narrowed != narrowed)
+    if (block->services.empty()) continue;
+    const bool is_alike = last != nullptr && !last->blocks.empty() && last->family == family && last->source == source &&
+                          last->dest == dest && last->narrowed == narrowed;
+    // Two classes have the same lengths if one lies within the networks of sites. The keys of one class must stay sorted.
+    if (!is_alike || memcmp(&last->blocks.back()->keys.back() + 1 - key, block->keys.data(), key) > 0)
       classes.push_back({family, source, dest, narrowed, {}});
-    if (!block->services.empty()) classes.back().blocks.push_back(block);
+    classes.back().blocks.push_back(block);
   }
   return in.ok();
 }

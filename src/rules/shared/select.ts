@@ -57,18 +57,20 @@ export const shapeOf = (classes: readonly ClassHead[]): string =>
     )
     .join();
 
-/** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`. */
+/** `m4_s16_d24`: IPv4, source /16 and destination /24; a side that is not looked at is left out. Narrowed routes have `n`, and routes within the table of sites `_site`. */
 export function className({
   family,
   source_length,
   dest_length,
   narrowed,
+  site_length,
   device,
   isMap,
 }: ClassHead): string {
   const source = source_length === null ? '' : `_s${source_length}`;
   const dest = dest_length === null ? '' : `_d${dest_length}`;
-  return `${device ? `${device}_${isMap ? 'keep_' : ''}` : ''}${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}`;
+  const site = site_length === undefined ? '' : `_site${site_length === dest_length ? '' : site_length}`;
+  return `${device ? `${device}_${isMap ? 'keep_' : ''}` : ''}${narrowed ? 'n' : 'm'}${family === 'ipv4' ? 4 : 6}${source}${dest}${site}`;
 }
 
 /** Of pieces `n4_d16_in24_port12`: the class, the length of an excepted cell, and the rest of the key. */
@@ -85,7 +87,7 @@ export function routeOfKey(
   set: string,
   key: string,
 ): Record<'source_cidr' | 'dest_cidr', string | null> | undefined {
-  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?$/.exec(set) ?? [];
+  const [, family, source, dest] = /^m([46])(?:_s(\d+))?(?:_d(\d+))?(?:_site\d*)?$/.exec(set) ?? [];
   const digits = family === '4' ? 8 : 32;
   const sides = [source, dest].filter((length) => length !== undefined).length;
   if (family === undefined || key.length !== digits * sides) return undefined;

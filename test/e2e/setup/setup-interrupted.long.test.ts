@@ -57,7 +57,7 @@ t.test(
 
     const before = operate(entry.setup());
     await before.choose(FIRST_QUESTION, /^Join/);
-    await before.sees(/\? Invitation, or/);
+    await before.sees(/\? Invitation/);
     before.press('escape');
     await before.choose(/peer:[\s\S]*\? What do you want to do\?\n/, ONE_WAY);
     await before.sees(SUMMARY);
@@ -129,7 +129,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   };
   const before = operate(entry.setup());
   await before.choose(FIRST_QUESTION, /^Join/);
-  await before.answer(/\? Invitation, or/, token.slice(0, 40));
+  await before.answer(/\? Invitation/, token.slice(0, 40));
   await before.answer(
     /! the invitation is incomplete/,
     `arctic setup --join ${token.slice(0, 30)}\r${token.slice(30)}`,
@@ -148,7 +148,7 @@ t.test('both hosts behind 1:1 NAT, a broken token, and Ctrl-C before the join', 
   );
 
   const person = operate(entry.setup('--name', 'entry'));
-  await person.answer(/was not saved\. Paste it again\.\n\? Invitation, or/, token);
+  await person.answer(/was not saved\. Paste it again\.\n\? Invitation/, token);
   await reach(person);
   await person.choose(SUMMARY, /^Go ahead/);
   await person.sees(/\? Network behind exit\n/, 90_000);

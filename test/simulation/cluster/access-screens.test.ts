@@ -6,7 +6,7 @@ const COMMANDS = [
   [0, 'sites create london --networks 10.91.2.0/24'],
   [0, 'sites create rome --networks 10.91.3.0/24'],
   [0, 'sites connect'],
-  [0, 'routes update 1 --service rome-hq --ports 443 --dry-run'],
+  [2, 'routes update 1 --service rome-hq --ports 443 --dry-run'],
   [0, 'access deny --from 10.91.2.128/25 --to all --dry-run'],
   [0, 'access deny --from 10.91.2.128/25 --to all --reason tills'],
   [0, 'access allow --from 10.91.2.128/25 --to 10.91.1.9 --protocol tcp --ports 443'],

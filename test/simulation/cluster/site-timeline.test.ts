@@ -50,7 +50,7 @@ t.test('the timeline tells what each command did to the sites', (t) =>
     await show('hq', 'sites rename hq main');
     await settle();
     t.same(
-      (await json('rome', 'services list')).map(({ name }) => name).sort(),
+      (await json('rome', 'services list --all')).map(({ name }) => name).sort(),
       ['backbone', 'leeds-main', 'leeds-rome', 'main-rome', 'rome-leeds', 'rome-main'],
       'a name that the operator chose stays',
     );

@@ -80,7 +80,7 @@ t.test('bootstrap with a verified license makes a cluster, once', async (t) => {
 
   const shown = await send('GET', '/v1/cluster/identity');
   t.ok(Compile(ClusterIdentity).Check(shown.body));
-  t.match(shown.body, { peer_id: identity.peerId, cluster_id: answer.body.cluster_id, version: 'v1.5.0' });
+  t.match(shown.body, { peer_id: identity.peerId, cluster_id: answer.body.cluster_id, version: 'v2.0.0' });
   t.equal((await send('GET', '/readyz')).status, 200);
 });
 

@@ -286,7 +286,7 @@ export function createHarness(
       trustedProxies: listen.trustedProxies ?? [],
       operatorNetworks: listen.operatorNetworks,
       trustRoots: '/etc/arctic/trust-roots',
-      version: listen.version ?? '1.5.0',
+      version: listen.version ?? '2.0.0',
       hostName: 'host-a',
       consoleDirectory: installedPath('dist/console'),
     },

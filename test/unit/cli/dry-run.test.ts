@@ -44,12 +44,12 @@ async function makeCluster(t: Test, version?: string) {
 }
 
 t.test('every command with --dry-run shows its effect and changes nothing', async (t) => {
-  const { agent, run } = await makeCluster(t, 'v1.11.0');
+  const { agent, run } = await makeCluster(t, 'v2.0.0');
   for (const name of ['oslo-2', 'bergen', 'bodo']) agent.admit(name);
   const upgrades = agent.views.peers.list().map(({ id }) => ({
     type: 'peer.updated',
     entity: id,
-    data: { version: '1.11.0' },
+    data: { version: '2.0.0' },
   }));
   agent.log.append(upgrades, { actor: { kind: 'system', id: null, address: null }, correlationId: 'test' });
   await run('sites create hq --gateways first --networks 10.1.0.0/24');

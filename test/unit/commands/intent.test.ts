@@ -42,9 +42,11 @@ t.test('beside another full member, a command writes exactly the settings that i
     ['service.keep_source_set', { keep_source: true }],
   ]);
   t.strictSame(written(update(up, {})), []);
+  const route = { priority: 7, dest_site: 'hq' };
+  execute((now, at) => atOnce(decideAddRoutes(now, up, [route], at)));
   t.strictSame(
-    written((now, at) => decideUpdateRoute(now, up, 1, { priority: 0, dest_site: 'all' }, at)),
-    [['route.updated', { service_id: up, priority: 0 }]],
+    written((now, at) => decideUpdateRoute(now, up, 2, route, at)),
+    [['route.updated', { service_id: up, priority: 7 }]],
   );
   t.strictSame(
     written(updatePeer(paris, { api_access: 'open', client_networks: ['10.1.0.0/24'], uplinks: [] })),

@@ -138,10 +138,7 @@ t.test('every gateway routes each network to its one site', async (t) => {
   await fc.assert(
     fc.property(steps, (drawn) => {
       const { hq, log, views, admit, invite, change } = createOffices(t);
-      const peers = [
-        hq,
-        ...[1, 2, 3, 4, 5].map((n) => admit(`host${n}`, invite({ role: 'full' }), '1.11.0')),
-      ];
+      const peers = [hq, ...[1, 2, 3, 4, 5].map((n) => admit(`host${n}`, invite({ role: 'full' })))];
       const copy = new MemoryLog();
       const hosts = peers.map((localPeer) =>
         createProjections({ localPeer }, { log: copy, clock: new VirtualClock() }),

@@ -5,9 +5,6 @@ import { configuredProtection } from '../../../projections/desired/protection.ts
 import { exitsOf } from '../../../projections/desired/relevant.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { exposuresOf } from '../../../projections/history/exposures.ts';
-import { lookUpRoute } from '../../../projections/lookup.ts';
-import { exceptedNetworks } from '../../../projections/sites/internet.ts';
-import { missingLinks } from '../../../projections/sites/links.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { requireAddTerms } from '../../../src/commands/admission-terms.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
@@ -17,8 +14,6 @@ import { releaseEvents } from '../../../src/commands/sites/blocked.ts';
 import { decideSharedAddress } from '../../../src/commands/sites/shared-address.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { addressHex } from '../../../src/vocabulary/net/cidr.ts';
-import { isWithin } from '../../../src/vocabulary/net/route-choice.ts';
-import { OPERATOR } from './given.ts';
 import { createOffices } from './offices.ts';
 
 const [HQ, PARIS, VOICE, ROME] = ['10.0.0.0/24', '10.1.0.0/24', '10.1.20.0/24', '10.2.0.0/24'];
@@ -142,8 +137,6 @@ t.test('a branch routes only to the sites that the layout allows', async (t) => 
     route(own, { source_site: 'paris' }),
     route(own, { dest_cidr: ROME }),
     create('direct', as, rome, [{ dest_site: 'all' }]),
-    { kind: 'update_service', id: own.id, settings: { fallback_peer_ids: [rome] } },
-    { kind: 'update_route', service: own.id, number: 1, settings: { dest_site: 'rome' } },
     { kind: 'update_site', id: 'paris', settings: { networks: [PARIS, VOICE] } },
     create('empty', hq, as, []),
   ])
@@ -214,7 +207,7 @@ t.test("a reverse service takes no other peer's network, and its cluster adopts 
   change({ kind: 'connect_sites', settings: { adopt: true } });
   change(grant(paris, VOICE));
   t.strictSame(destinations(), {
-    office: `10.0.0.0/8 ${HQ} ${ROME}`,
+    office: `${HQ} ${ROME} 10.0.0.0/8`,
     'office-reverse': VOICE,
     'rome-first': `${HQ} ${VOICE}`,
     'first-rome': ROME,
@@ -290,57 +283,6 @@ t.test("an operator's route is an exception for branches that are kept apart", a
   t.strictSame(reached(), [5060], "it is no exception to an operator's rule");
 });
 
-for (const source of [{ source_site: 'paris' }, { source_cidr: PARIS }])
-  t.test(
-    `a route for the internet from ${Object.values(source)} leaves the other sites to their routes`,
-    async (t) => {
-      const { views, projections, branch, change, given, update, hq } = createOffices(t);
-      const paris = branch('paris', PARIS);
-      branch('rome', ROME);
-      const settings = { name: 'internet', source_peer_id: paris, target_peer_id: hq };
-      change({
-        kind: 'create_service',
-        settings,
-        routes: [{ priority: 100, ...source, dest_cidr: '0.0.0.0/0' }],
-      });
-      const taker = (destination) =>
-        atOnce(lookUpRoute(views, paris, { source: '10.1.0.2/32', destination })).winner?.service.name;
-      const exceptedAtExit = () =>
-        atOnce(projections.desiredRoutes())
-          .exits.get(paris)
-          .flatMap(({ blocks }) => blocks.flat())
-          .flatMap(({ except_cidrs = [] }) => except_cidrs)
-          .sort();
-      t.strictSame([taker('10.0.0.2/32'), exceptedAtExit()], ['internet', []], 'not at a gateway of 1.10');
-      given({ type: 'peer.updated', entity: paris, data: { version: '1.11.0' } });
-      t.strictSame(['10.0.0.2/32', '10.2.0.2/32', '9.9.9.9/32'].map(taker), [
-        'paris-hq',
-        'paris-hq',
-        'internet',
-      ]);
-      t.strictSame(exceptedAtExit(), ['10.0.0.0/24', ROME]);
-      update('rome', { add_networks: ['10.2.9.0/24'] });
-      t.strictSame(exceptedAtExit(), ['10.0.0.0/24', ROME, '10.2.9.0/24']);
-    },
-  );
-
-t.test('the exceptions for a thousand networks fit the engines, and take no public address', async (t) => {
-  const networks = [
-    ...Array.from({ length: 1_000 }, (_, at) => `10.${at >> 2}.${at % 4}.0/24`),
-    '9.9.9.0/24',
-  ];
-  const excepted = exceptedNetworks(networks, '0.0.0.0/0');
-  t.ok(excepted.length <= 255 - 64);
-  t.same(
-    networks.filter((cidr) => !excepted.some((one) => isWithin(cidr, one))),
-    [],
-  );
-  t.same(
-    excepted.filter((one) => !isWithin(one, '10.0.0.0/8')),
-    ['9.9.9.0/24'],
-  );
-});
-
 t.test('only the hub may have no network', async (t) => {
   const { hq, views, branch, update, change, destinations } = createOffices(t);
   branch('paris', PARIS);
@@ -392,7 +334,7 @@ t.test('the exit is the gateway that holds the shared address', async (t) => {
   );
   t.strictSame(
     views.services.list().map(({ name }) => name),
-    ['first-paris', 'b-hq'],
+    ['b-hq', 'first-paris'],
   );
 });
 
@@ -459,35 +401,6 @@ t.test("a gateway names another site that uses its modem's network", async (t) =
   );
 });
 
-t.test("a site's service stays its own when its route is narrowed", async (t) => {
-  const { hq, views, branch, admit, invite, change, given, service } = createOffices(t);
-  branch('paris', PARIS);
-  const narrow = (name) =>
-    change({ kind: 'update_route', service: service(name).id, number: 1, settings: { ports: '443' } });
-  const ports = () =>
-    views.services
-      .list()
-      .map(({ id, name }) => `${name} ${views.routes.ofService(id).map((one) => one.ports)}`);
-  // As in a log of 1.10.
-  given({ type: 'service.site_link_set', entity: service('first-paris').id, data: { site_link: null } });
-  narrow('paris-hq');
-  narrow('first-paris');
-  t.strictSame(missingLinks(views), []);
-  t.strictSame(change({ kind: 'connect_sites', settings: {} }), [], 'there is nothing to repair');
-
-  const gateway_ids = [admit('rome', invite({ role: 'full' }))];
-  change({ kind: 'create_site', settings: { gateway_ids, networks: [ROME] } });
-  change(route(service('paris-hq'), { dest_cidr: '172.20.0.0/16' }));
-  change({ kind: 'connect_sites', settings: { hub: 'rome' } });
-  t.strictSame(ports(), ['paris-hq ', 'first-rome ', 'rome-hq ', 'paris-rome 443', 'rome-paris 443']);
-  t.notOk(service('paris-hq').site_link, 'a service that stays for another route loses its mark');
-
-  change({ kind: 'delete_route', service: service('paris-rome').id, number: 1 });
-  t.match(siteFactsAt(views, { id: hq, networks: [], failing: [] }).sites[1], { lacksService: true });
-  change({ kind: 'connect_sites', settings: {} });
-  t.equal(ports()[3], 'paris-rome ', 'a service without a route gets one again');
-});
-
 t.test('a one-way branch that becomes a site loses the service that hid its clients', async (t) => {
   const { hq, admit, change, destinations } = createOffices(t);
   const twin = admit('twin');
@@ -550,20 +463,13 @@ t.test("a branch within the hub's summary is blocked when it goes", async (t) =>
   t.strictSame(blockedIn(views, hq), { networks: [PARIS] });
 });
 
-t.test("deleting a stolen gateway's services leaves its networks blocked", async (t) => {
-  const { hq, views, branch, admit, invite, join, change, execute, log, service } = createOffices(t);
-  const [paris, rome] = [branch('paris', PARIS), branch('rome', ROME)];
+t.test("a stolen gateway's networks stay blocked until the site has a new one", async (t) => {
+  const { hq, views, branch, admit, invite, join, execute } = createOffices(t);
+  const paris = branch('paris', PARIS);
   execute((now, at) => decideRemovePeer(now, paris, 0, at));
-  // As a member of 1.10 would write it.
-  log.append([{ type: 'peer.removed', entity: rome, data: { peer_id: rome, last_seq: 0 } }], {
-    actor: OPERATOR,
-    correlationId: 'older',
-  });
   t.strictSame(blockedIn(views, hq).networks, [PARIS]);
-  for (const name of ['first-paris', 'first-rome']) change({ kind: 'delete_service', id: service(name).id });
-  t.strictSame(blockedIn(views, hq).networks, [PARIS, ROME]);
   join(admit('new', invite({ site: 'paris' })));
-  t.strictSame(blockedIn(views, hq).networks, [ROME]);
+  t.equal(blockedIn(views, hq), undefined);
 });
 
 t.test('a network moves between sites in one transaction', async (t) => {
@@ -580,7 +486,7 @@ t.test('a network moves between sites in one transaction', async (t) => {
 
 t.test('neither a local network nor a stray packet on the uplink is advised', async (t) => {
   const { hq, views, admit, invite, join, update, service } = createOffices(t);
-  const paris = admit('paris', invite(), '1.11.0');
+  const paris = admit('paris', invite());
   join(paris, PARIS);
   const networks = [
     { interface: 'guests', cidr: VOICE, leads_to: [] },
@@ -606,6 +512,7 @@ t.test('neither a local network nor a stray packet on the uplink is advised', as
 t.test('the history says when a former network was blocked, and when it was bypassed', async (t) => {
   const { hq, log, clock, branch, update, execute, given, service } = createOffices(t);
   branch('paris', PARIS, VOICE);
+  given({ type: 'peer.updated', entity: hq, data: { version: '1.10.0' } });
   for (const act of [
     () => update('paris', { remove_networks: [VOICE] }),
     () => given({ type: 'peer.updated', entity: hq, data: { version: '1.11.0' } }),

@@ -8,8 +8,8 @@ import {
   decideCreateInvitation,
   requireInvitation,
 } from '../../../src/commands/invitations.ts';
+import { changingSites } from '../../../src/commands/sites/connections.ts';
 import { joinSite } from '../../../src/commands/sites/join.ts';
-import { relink } from '../../../src/commands/sites/links.ts';
 import { transactionOn } from '../../../src/commands/staged-views.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { newIdentity } from '../local-peer.ts';
@@ -40,7 +40,7 @@ export function createOffices(t, isConnected = true) {
       ),
     ).result;
 
-  function admit(name, invitation = invite(), version = '1.10.0') {
+  function admit(name, invitation = invite(), version = '2.0.0') {
     const { peerId: peer_id, publicKey } = newIdentity();
     const public_key = Buffer.from(publicKey).toString('base64');
     const address = `${name}.example:8080`;
@@ -71,8 +71,7 @@ export function createOffices(t, isConnected = true) {
     execute(
       (now, at) => {
         const transaction = transactionOn(now);
-        atOnce(joinSite(transaction, peer, { networks }, at, hubRoutes));
-        atOnce(relink(transaction, at));
+        atOnce(changingSites(transaction, at, (inner) => joinSite(inner, peer, { networks }, at, hubRoutes)));
         return { events: transaction.events, result: null, isAuthorized: true };
       },
       { as: peer },
@@ -80,7 +79,7 @@ export function createOffices(t, isConnected = true) {
 
   const hq = host.identity.peerId;
   host.bootstrap();
-  runs(hq, '1.10.0');
+  runs(hq, '2.0.0');
   run((now, at) => decideAdmission(now, true, at));
   if (isConnected)
     change([

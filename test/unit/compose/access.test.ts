@@ -12,7 +12,7 @@ const DENY = { action: 'deny', from: ['paris', 'rome'], to: 'hq', reason: 'costs
 const ALLOW = { action: 'allow', from: 'paris', to: '10.0.0.9', protocol: 'tcp', ports: [80, '443-444'] };
 
 t.test('a file adds, replaces and deletes rules, and each change rolls back', async (t) => {
-  const { agent, run, good, write, apply, exported } = await cluster(t, '1.11.0');
+  const { agent, run, good, write, apply, exported } = await cluster(t);
   const rules = () => agent.views.accessRules().map((rule) => ruleText(rule, agent.views.sites().nameOf));
   const transcript = createTranscript();
   const diff = async (title: string, content: object, flags = '') =>

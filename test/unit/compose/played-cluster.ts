@@ -10,7 +10,7 @@ import { createHome } from '../cli/run-cli.ts';
 
 const schema = Compile(ClusterFile);
 
-export async function cluster(t: Test, version = '1.10.0') {
+export async function cluster(t: Test, version = '2.0.0') {
   const agent = createHarness(t, { isInPlace: true, version });
   const home = createHome();
   t.teardown(() => home.remove());

@@ -61,7 +61,7 @@ t.test(
 );
 
 t.test('a standby hub and direct links are the same by file and by command', async (t) => {
-  const [byFile, byHand] = [await cluster(t, '1.11.0'), await cluster(t, '1.11.0')];
+  const [byFile, byHand] = [await cluster(t), await cluster(t)];
   const DR = { name: 'dr', gateways: ['twin'], networks: ['10.5.0.0/24'] };
   const standby = { ...DR, standby_hub: true };
   for (const one of [byFile, byHand]) await one.apply({ sites: [...SITES, DR] });
@@ -125,9 +125,7 @@ t.test('an export rebuilds changed links, routes with sites, and intended overla
       ROME,
     ],
   });
-  await old.good(
-    'services update hq-paris --name down --on-failure direct --no-keep-source --fallback-peers= --yes',
-  );
+  await old.good('services update hq-paris --name down --on-failure direct --no-keep-source --yes');
   await old.good('services create --name calls --source-peer rome --target-peer hq');
   await old.good('routes add --service calls --source-site rome --dest-site all --ports 5060');
   t.match(await old.good('services get calls'), /100 +site rome +all sites .*5060/);
@@ -138,32 +136,45 @@ t.test('an export rebuilds changed links, routes with sites, and intended overla
   );
   await fresh.apply(file);
   t.strictSame(await fresh.exported(), file);
-
-  await old.good('services delete rome-hq --yes');
-  t.match((await old.exported()).stderr, /from 'rome' to site 'hq' is missing/);
-  await old.apply(file);
-  t.strictSame(await old.exported(), file);
 });
 
-t.test('a narrowed link stays narrow in an export, a rollback and under a new hub', async (t) => {
+t.test('a stored narrowing stays in an export, a rollback and under a new hub', async (t) => {
   const [old, fresh] = [await cluster(t), await cluster(t)];
   await old.apply({ sites: SITES });
-  await old.good('routes update 1 --service paris-hq --ports 443 --yes');
+  const { id, source_peer_id, connects } = old.agent.views.services
+    .list()
+    .find(({ name }) => name === 'paris-hq');
+  const route = { key: id.replace('svc', 'rte'), number: 1, source_cidr: null, source_site_id: null };
+  const routes = [{ ...route, protocol: null, ports: '443', include_local: false }];
+  old.agent.log.append(
+    [
+      {
+        type: 'service.connection_set',
+        entity: id,
+        data: { gateway_id: source_peer_id, ...connects, routes },
+      },
+    ],
+    { actor: { kind: 'system', id: null, address: null }, correlationId: 'retirement' },
+  );
   t.match(await old.apply({ sites: SITES }), 'No changes');
   const file = await old.exported();
   t.match(file.services, [{ name: 'paris-hq', narrowed: true, routes: { length: 1 } }]);
-  await fresh.apply(file);
-  t.strictSame(await fresh.exported(), file);
+  t.match(await fresh.run(`compose apply ${fresh.write(file)} --yes`), {
+    code: 3,
+    stderr: /cannot be narrowed/,
+  });
   await old.apply({ sites: [{ ...HQ, hub: false }, PARIS, { ...ROME, hub: true }] });
   t.match((await old.exported()).services, [
     { name: 'paris-rome', narrowed: true, routes: [{ ports: [443] }] },
   ]);
   await old.good('compose rollback --yes');
   t.strictSame(await old.exported(), file);
+  await old.apply({ sites: SITES, services: [between('paris', 'hq', {})] });
+  t.strictSame((await old.exported()).services, [], 'a file that lists it without the narrowing ends that');
 });
 
 t.test('a file states local networks, and the previews know the blocked ones', async (t) => {
-  const { apply, exported, good, run, write } = await cluster(t, '1.11.0');
+  const { apply, exported, good, run, write } = await cluster(t);
   const local = async () => (await exported()).sites[1].local_networks;
   await apply({ sites: [HQ, { ...PARIS, local_networks: ['10.1.99.0/24'] }, ROME] });
   t.match(await apply({ sites: SITES }), 'No changes', 'an absent key changes nothing');
@@ -187,7 +198,7 @@ t.test('a file states local networks, and the previews know the blocked ones', a
   t.match(JSON.parse(await good('which fd00:2::9 --json')).verdict, { traffic: 'direct' });
 });
 
-t.test('an old file adopts sites, and changes none when it is applied again', async (t) => {
+t.test('an old file moves to sites, and changes none when it is applied again', async (t) => {
   const { agent, apply, exported, good, run, write } = await cluster(t);
   const to = (...networks: string[]) => ({
     keep_source: true,
@@ -248,13 +259,11 @@ t.test('a site that has lost its gateway passes its settings to the next one', a
   t.match((await exported()).services, [{ name: 'twin-hq', transport_type: 'kcp' }]);
 });
 
-t.test('an unchanged file keeps the exits of a link, and deletes the link of a lost gateway', async (t) => {
+t.test('the connection of a lost gateway ends with it', async (t) => {
   const { apply, good, write, names } = await cluster(t);
   const pair = (...gateways: string[]) => ({ sites: [HQ, { ...PARIS, gateways }] });
   await apply(pair('twin', 'paris'));
-  t.match(await good('services get hq-paris'), /target.*twin/i, 'the first gateway is the exit');
-  await good('services update hq-paris --fallback-peers= --yes');
-  t.match(await apply(pair('twin', 'paris')), 'No changes');
+  t.match(await apply(pair('paris', 'twin')), 'No changes');
   await good('peers delete paris --yes');
   const file = write({});
   writeFileSync(file, await good('compose export'));
@@ -269,21 +278,6 @@ t.test('a link follows a new gateway of the hub, and no other service is adopted
   await apply({ sites: [{ ...HQ, gateways: ['twin'] }, PARIS] }, '');
   t.strictSame(names(), ['own', 'paris-hq', 'twin-paris']);
   t.match((await exported()).services, [{ name: 'own', routes: { length: 1 } }]);
-});
-
-t.test('a link keeps its settings when the hub moves to a peer that has yet to join', async (t) => {
-  const { apply, run, write } = await cluster(t);
-  await apply({ sites: [HQ, PARIS], services: [between('paris', 'hq', { transport_type: 'kcp' })] });
-  const file = write({
-    peers: { twin: { name: 'oslo', address: '127.0.0.1:9' } },
-    sites: [{ ...HQ, hub: false }, PARIS, { name: 'oslo', hub: true, networks: ['10.3.0.0/24'] }],
-  });
-  const { stdout } = await run(`compose diff ${file}`);
-  matchSnapshot(
-    t,
-    'compose/new-hub',
-    stdout.slice(0, stdout.indexOf('Effect')).replaceAll(/^ +! undoes.*\n/gm, ''),
-  );
 });
 
 t.test('--ignore-unreachable skips a new site, and keeps the hub until the new one answers', async (t) => {

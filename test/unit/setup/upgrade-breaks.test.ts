@@ -1,11 +1,11 @@
 import t from 'tap';
 import { upgradeBreaks } from '../../../cli/setup/upgrade-breaks.ts';
-import { createOffices } from '../commands/offices.ts';
+import { createStoredSites } from '../commands/stored-sites.ts';
 
 t.test('the check before an upgrade names what 2.0 would cut', async (t) => {
-  const { hq, views, log, clock, branch, given, service } = createOffices(t);
-  const paris = branch('paris', '10.1.0.0/24');
-  const runs = (entity, version) => given({ type: 'peer.updated', entity, data: { version } });
+  const { peers, views, log, clock, given, service, store, runs } = createStoredSites(t);
+  const { hq, paris, rome } = peers;
+  store('hq', 'paris');
   const breaks = (facts = {}) =>
     upgradeBreaks({
       log,
@@ -15,6 +15,8 @@ t.test('the check before an upgrade names what 2.0 would cut', async (t) => {
       strayFlow: undefined,
       ...facts,
     }).join('\n');
+  t.match(breaks(), /^This host has no service to site rome, and would be connected/);
+  store('hq', 'rome');
   runs(hq, 'v1.10.0');
   runs(paris, 'v1.10.0');
   t.match(breaks(), /^This host would refuse its peers before v1\.11\.0: paris runs v1\.10\.0\. /);
@@ -31,12 +33,14 @@ t.test('the check before an upgrade names what 2.0 would cut', async (t) => {
   t.equal(breaks({ hasCertificate: true }), '');
   t.equal(breaks({ now: clock.now() + 40 * 86_400_000 }), '');
 
-  const { id } = service('first-paris');
+  const { id } = service('hq-paris');
   const [{ key }] = views.routes.ofService(id);
   given({
     type: 'route.choice_set',
     entity: key,
     data: { service_id: id, protocol: 'tcp', ports: '443', except_cidrs: [] },
   });
-  t.match(breaks({ hasCertificate: true }), /^Service first-paris carries only a part/);
+  t.match(breaks({ hasCertificate: true }), /^Service hq-paris carries only a part/);
+  given({ type: 'service.fallbacks_set', entity: id, data: { fallback_peer_ids: [rome] } });
+  t.match(breaks({ hasCertificate: true }), /hq-paris would lose its fallback exit rome/);
 });

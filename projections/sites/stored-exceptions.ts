@@ -1,4 +1,7 @@
-/** A route for the internet never takes the networks of other sites. With a source it would outrank the routes to them. Pure. */
+/**
+ * For the states before `site.services_retired`. There, a route for the internet with a source outranked the routes to the sites, so
+ * 1.11 gave it their networks as exceptions. Pure.
+ */
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { prefixLength, widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';

@@ -1,0 +1,164 @@
+/**
+ * The events about services and routes, with those that a change of the sites implies. No event creates a connection between sites or
+ * sets its ends, yet the history asks the same questions about it as about any service. An implied event has the envelope of its
+ * cause, so a fold that has the cause takes it for a duplicate.
+ */
+import { CATALOGUE } from '../../events/catalogue.ts';
+import type { AnyEvent } from '../../events/envelope.ts';
+import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
+import type { Position } from '../../src/vocabulary/brand.ts';
+import { fullChoice } from '../../src/vocabulary/net/route-choice.ts';
+import { RELEASED_FIELDS } from '../../src/vocabulary/service-settings.ts';
+import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
+import { Fold } from '../fold.ts';
+import { type Connections, NO_CONNECTIONS } from '../sites/connections.ts';
+
+export type ServiceLog = Pick<LogReader, 'pages' | 'claims'>;
+
+/** With the events of membership, these decide which connections exist and which IDs they have. */
+export const CONNECTION_TYPES = [
+  ...['site.created', 'site.deleted', 'site.services_retired', 'peer.site_set', ...LAYOUT_TYPES],
+  ...['service.connection_set', 'service.deleted'],
+];
+
+const FOLDED = Object.entries(CATALOGUE).flatMap(([type, { stream }]) =>
+  stream === 'config' &&
+  /^(site\.|service\.|peer\.(registered|admitted|left|removed|updated|site_set)$)/.test(type)
+    ? type
+    : [],
+);
+
+function isCause({ type, data }: AnyEvent): boolean {
+  if (type === 'peer.admitted') return Boolean(data.readmits?.length);
+  if (type === 'peer.updated' || type === 'site.updated') return 'name' in data;
+  return type === 'peer.left' || type === 'peer.removed' || CONNECTION_TYPES.includes(type);
+}
+
+/** The log, as far as it was read. */
+interface Reading {
+  readonly fold: Fold;
+  readonly claims: number;
+  last: AnyEvent | undefined;
+  /** Of the transaction that is being read. */
+  cause: AnyEvent | undefined;
+  connections: Connections;
+  readonly events: AnyEvent[];
+  readonly byService: Map<string, AnyEvent[]>;
+}
+
+const ENDS = ['name', 'source_peer_id', 'target_peer_id'] as const;
+
+function endTransaction(reading: Reading): void {
+  const { fold, cause, connections: was } = reading;
+  if (cause === undefined) return;
+  const is = fold.connections();
+  Object.assign(reading, { cause: undefined, connections: is });
+  function imply(service: string, type: string, data: object, entity = service): void {
+    const event = { ...cause, type, entity, data } as AnyEvent;
+    reading.events.push(event);
+    reading.byService.getOrInsert(service, []).push(event);
+  }
+  for (const id of was.byId.keys())
+    if (!is.byId.has(id) && !fold.stored.services.history(id)?.deleted) imply(id, 'service.deleted', {});
+  for (const [id, now] of is.byId) {
+    const [known, { service }] = [was.byId.get(id), now];
+    if (known === now) continue;
+    const before = known?.service ?? fold.stored.services.get(id);
+    const fields = before ? ENDS.filter((field) => before[field] !== service[field]) : RELEASED_FIELDS;
+    const settings = Object.fromEntries(fields.map((field) => [field, service[field]]));
+    if (fields.length > 0) imply(id, before ? 'service.updated' : 'service.created', settings);
+    const { fallback_peer_ids = [] } = service;
+    if (String(before?.fallback_peer_ids ?? '') !== String(fallback_peer_ids))
+      imply(id, 'service.fallbacks_set', { fallback_peer_ids });
+    for (const {
+      key,
+      id: number,
+      priority,
+      source_cidr,
+      source_site_id = null,
+      dest_site_id,
+      ...route
+    } of now.routes) {
+      if (was.routes.get(key)?.dest_site_id === dest_site_id) continue;
+      const sides = { source_cidr, source_site_id, dest_cidr: null, dest_site_id };
+      imply(
+        id,
+        'route.site_added',
+        { service_id: id, number, priority, ...sides, ...fullChoice(route) },
+        key,
+      );
+    }
+  }
+}
+
+const readings = new WeakMap<ServiceLog['claims'], Reading>();
+
+const firstOf = (log: ServiceLog, filter: ReadFilter): AnyEvent | undefined =>
+  log.pages({ ...filter, limit: 1 }).next().value?.[0];
+
+/** Reads only the events that are new since the last call. It yields an empty page after each step, so that the caller can pause. */
+function* read(log: ServiceLog): Generator<readonly AnyEvent[], Reading | undefined> {
+  if (firstOf(log, { types: ['site.services_retired'] }) === undefined) return undefined;
+  const claims = log.claims();
+  let reading = readings.get(log.claims);
+  const last = reading?.last;
+  const isSameLog = last && firstOf(log, { after: (last.position - 1) as Position })?.hash === last.hash;
+  if (reading === undefined || reading.claims !== claims.length || !isSameLog) {
+    const fold = new Fold(claims);
+    reading = {
+      fold,
+      claims: claims.length,
+      last: undefined,
+      cause: undefined,
+      connections: NO_CONNECTIONS,
+      events: [],
+      byService: new Map(),
+    };
+    readings.set(log.claims, reading);
+  }
+  for (; ; yield []) {
+    const after = reading.last?.position ?? (0 as Position);
+    const [page = []] = log.pages({ types: FOLDED, after, limit: 32 });
+    for (const event of page) {
+      if (event.correlation_id !== reading.last?.correlation_id) endTransaction(reading);
+      reading.last = event;
+      // A change of the sites explains more than the bookkeeping that follows it.
+      const isFirst = reading.cause === undefined || !/^service\.|_retired$/.test(event.type);
+      if (reading.fold.apply(event) && isCause(event) && isFirst) reading.cause = event;
+    }
+    if (page.length > 0) continue;
+    endTransaction(reading);
+    return reading;
+  }
+}
+
+type Filter = Pick<ReadFilter, 'types' | 'entity' | 'service' | 'stream' | 'after' | 'setsNetwork'>;
+
+/** Only the implied events, oldest first. Some pages are empty. */
+export function* impliedPages(log: ServiceLog, filter: Filter): Generator<readonly AnyEvent[]> {
+  const reading = yield* read(log);
+  const { types, entity, after = 0 } = filter;
+  const service = filter.service ?? (entity?.startsWith('svc_') ? entity : undefined);
+  const all = service === undefined ? reading?.events : reading?.byService.get(service);
+  yield (all ?? []).filter(
+    (one) =>
+      one.position > after && (entity ?? one.entity) === one.entity && (types?.includes(one.type) ?? true),
+  );
+}
+
+/** `log.pages` with the implied events, each behind its cause. Some pages are empty. */
+export function* servicePages(log: ServiceLog, filter: Filter): Generator<readonly AnyEvent[]> {
+  let implied: AnyEvent[] = [];
+  for (const page of impliedPages(log, filter)) {
+    implied = [...page];
+    yield [];
+  }
+  for (const page of log.pages(filter)) {
+    const due = implied.splice(
+      0,
+      implied.findLastIndex(({ position }) => position < (page.at(-1)?.position ?? 0)) + 1,
+    );
+    yield due.length === 0 ? page : [...page, ...due].sort((a, b) => a.position - b.position);
+  }
+  yield implied;
+}

@@ -1,0 +1,191 @@
+/**
+ * Shows each connection of the table as a service, such as `paris-hq`, because the engines, the wire and the operator's commands know
+ * traffic by service. No event creates such a service. Its ends and its route follow from the table, and events store only its settings. Pure.
+ */
+import { hash } from 'node:crypto';
+import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
+import { choiceOf } from '../../src/vocabulary/net/route-choice.ts';
+import { addedValues, failureActionOf } from '../../src/vocabulary/service-settings.ts';
+import { sitesOfRoute } from '../../src/vocabulary/sites.ts';
+import { freeName } from '../../src/vocabulary/text/free-name.ts';
+import { formatHlc, timeText } from '../../src/vocabulary/time/hlc.ts';
+import type { ConnectionRecord, PeerView, RouteView, ServiceView, SitesView } from '../views.ts';
+import { type Connection, connectionKey, connectionsAmong, endsOfSites, relaysOf } from './table.ts';
+
+export const CONNECTION_SETTINGS = {
+  transport_type: 'auto',
+  keep_source: true,
+  on_failure: 'reject',
+} as const;
+
+/** The lowest, so that an operator's route to the same network wins. A direct route outranks the one to all sites. */
+export const connectionPriority = ({ is_direct }: Pick<Connection, 'is_direct'>): number =>
+  is_direct ? 1 : 0;
+
+const MAX_NAME_PART = 31;
+
+export const connectionName = (gateway = '', site = ''): string =>
+  [gateway, site].map((part) => [...part].slice(0, MAX_NAME_PART).join('')).join('-');
+
+export interface Connected extends Connection {
+  readonly service: ServiceView;
+  /** Its route to the far side, or the narrower ones that an operator chose before 2.0. */
+  readonly routes: readonly RouteView[];
+}
+
+interface Derived extends Connected {
+  /** The rows stay the same objects while these two do. */
+  readonly terms: string;
+  readonly record: ConnectionRecord | undefined;
+}
+
+/** Immutable. */
+export interface Connections {
+  readonly byId: ReadonlyMap<ServiceId, Derived>;
+  readonly routes: ReadonlyMap<RouteKey, RouteView>;
+}
+
+export const NO_CONNECTIONS: Connections = { byId: new Map(), routes: new Map() };
+
+export interface ConnectionInputs {
+  readonly sites: SitesView;
+  readonly peers: readonly PeerView[];
+  readonly records: ReadonlyMap<ServiceId, ConnectionRecord>;
+  /** Those that operators have made. */
+  readonly services: readonly ServiceView[];
+}
+
+const CROCKFORD = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
+const MAX_CACHED_IDS = 20_000;
+const cachedIds = new Map<string, ServiceId>();
+
+/** Every member computes the same ID, so the hash is part of the protocol. */
+function hashedId(text: string): ServiceId {
+  const known = cachedIds.get(text);
+  if (known !== undefined) return known;
+  const digits = [...hash('sha256', text, 'buffer').subarray(0, 25)].map((byte) => CROCKFORD[byte % 32]);
+  const id = `svc_0${digits.join('')}` as ServiceId;
+  if (cachedIds.size >= MAX_CACHED_IDS) cachedIds.clear();
+  cachedIds.set(text, id);
+  return id;
+}
+
+/** The ID that an event has bound to the connection last, or else the first unused hash of its ends. */
+function idsIn(records: ConnectionInputs['records']): (connection: Connection) => ServiceId {
+  const bound = new Map(
+    [...records]
+      .flatMap(([id, { binding }]) => (binding ? { id, binding } : []))
+      .sort((a, b) => (a.binding.order < b.binding.order ? -1 : 1))
+      .map(({ id, binding: { gateway_id, site_id, to_site_id } }) => [
+        `${gateway_id} ${site_id} ${to_site_id}`,
+        id,
+      ]),
+  );
+  return (connection) => {
+    const key = connectionKey(connection);
+    let id = bound.get(key);
+    for (let count = 0; id === undefined; count += 1) {
+      const next = hashedId(`${key} ${count}`);
+      if (!records.get(next)?.isDeleted && !records.get(next)?.binding) id = next;
+    }
+    return id;
+  };
+}
+
+/** The time in a site's ID. Any member may have chosen it, so it is cut to a year of four digits. */
+const createdAt = (site: SiteId): number =>
+  [...site.slice(5, 15)].reduce((ms, digit) => ms * 32 + CROCKFORD.indexOf(digit), 0) % 2 ** 47;
+
+function rowsOf(
+  id: ServiceId,
+  connection: Connection,
+  name: string,
+  [target_peer_id, ...fallback_peer_ids]: readonly [PeerId, ...PeerId[]],
+  record: ConnectionRecord | undefined,
+): Pick<Connected, 'service' | 'routes'> {
+  const { entry, from, to, dest_site_id } = connection;
+  // If two sites have one network, the older route and so the older site keeps it.
+  const created_hlc = record?.created_hlc ?? formatHlc(Math.max(createdAt(from), createdAt(to)), 0);
+  const created_at = timeText(created_hlc);
+  const settings = { ...CONNECTION_SETTINGS, ...record?.settings };
+  const service: ServiceView = {
+    id,
+    name,
+    source_peer_id: entry,
+    target_peer_id,
+    transport_type: settings.transport_type,
+    requires_interface: settings.requires_interface ?? false,
+    desired_ipv4_cidr: settings.desired_ipv4_cidr ?? null,
+    desired_ipv6_cidr: settings.desired_ipv6_cidr ?? null,
+    fully_transparent: settings.fully_transparent ?? false,
+    bandwidth_limit_mbps: settings.bandwidth_limit_mbps ?? 0,
+    on_failure: failureActionOf(settings),
+    ...addedValues({ ...settings, fallback_peer_ids }),
+    connects: { site_id: from, to_site_id: to },
+    created_at,
+    updated_at: record?.updated_at ?? created_at,
+    created_hlc,
+    version: record?.version ?? 0,
+  };
+  const whole = {
+    key: id.replace('svc', 'rte'),
+    number: 1,
+    source_cidr: null,
+    protocol: null,
+    ports: null,
+    include_local: false,
+  };
+  const routes = (record?.binding?.routes ?? [whole]).map(
+    (route): RouteView => ({
+      key: route.key as RouteKey,
+      id: route.number,
+      service_id: id,
+      priority: connectionPriority(connection),
+      source_cidr: route.source_cidr as Cidr | null,
+      dest_cidr: null,
+      created_at,
+      created_hlc,
+      version: 1,
+      include_local: route.include_local,
+      ...choiceOf<Cidr>(route),
+      ...sitesOfRoute({ ...route, dest_site_id }),
+      is_derived: true,
+    }),
+  );
+  return { service, routes };
+}
+
+/** @param previous lends its rows to the connections that have not changed */
+export function deriveConnections(inputs: ConnectionInputs, previous = NO_CONNECTIONS): Connections {
+  const { sites, peers, records, services } = inputs;
+  const [idOf, endsOf] = [idsIn(records), endsOfSites(sites, peers)];
+  const peerNames = new Map(peers.map(({ id, name }) => [id, name]));
+  const all = connectionsAmong(sites, endsOf).map((connection) => ({ connection, id: idOf(connection) }));
+  const taken = new Set([
+    ...services.map(({ name }) => name),
+    ...all.flatMap(({ id }) => records.get(id)?.settings.name ?? []),
+  ]);
+  const byId = new Map<ServiceId, Derived>();
+  const routes = new Map<RouteKey, RouteView>();
+  for (const { connection, id } of all) {
+    const [target, ...partners] = endsOf(connection.to);
+    if (target === undefined) continue;
+    const exits = [target, ...partners, ...relaysOf(sites, connection)] as const;
+    const record = records.get(id);
+    const name =
+      record?.settings.name ??
+      freeName(connectionName(peerNames.get(connection.entry), sites.nameOf(connection.to)), (one) =>
+        taken.has(one),
+      );
+    taken.add(name);
+    const terms = `${connection.dest_site_id} ${connection.is_direct} ${exits} ${name}`;
+    const known = previous.byId.get(id);
+    const derived =
+      known?.terms === terms && known.record === record
+        ? known
+        : { ...connection, ...rowsOf(id, connection, name, exits, record), terms, record };
+    byId.set(id, derived);
+    for (const route of derived.routes) routes.set(route.key, route);
+  }
+  return { byId, routes };
+}

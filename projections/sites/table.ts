@@ -1,0 +1,119 @@
+/**
+ * The table of sites: from a prefix to its site, and from the site to its gateways. It decides where a packet goes, and which
+ * sources a gateway may use. Pure.
+ *
+ * Next hops lead one way: from a branch to the hub, and from both to the standby, which has none. So no packet can loop.
+ */
+import type { Cidr, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
+import { addressHex, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { memoEach } from '../desired/memo.ts';
+import type { PeerView, SiteLayout, SitesView, SiteView } from '../views.ts';
+import { hubsOf, linkedWith } from './layout.ts';
+
+export interface SiteTable {
+  /** The networks of all sites, each once. */
+  readonly networks: readonly Cidr[];
+  siteOf(gateway: PeerId | undefined): SiteView | undefined;
+  /** The prefix length of the narrowest network of a site that contains this network. */
+  lengthAround(cidr: Cidr): number | undefined;
+}
+
+export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
+  const networks = [...new Set(all.flatMap((site) => site.networks))];
+  const byGateway = new Map(all.flatMap((site) => site.gateways.map((id) => [id, site])));
+  const lengths = [...new Set(networks.map(prefixLength))].sort((a, b) => b - a);
+  let prefixes: ReadonlySet<string> | undefined;
+  return {
+    networks,
+    siteOf: (gateway) => gateway && byGateway.get(gateway),
+    lengthAround(cidr) {
+      prefixes ??= new Set(networks.map((one) => `${addressHex(one)}/${prefixLength(one)}`));
+      const [address, own] = [addressHex(cidr), prefixLength(cidr)];
+      return lengths.find(
+        (length) => length <= own && prefixes?.has(`${networkHex(address, length)}/${length}`),
+      );
+    },
+  };
+});
+
+/** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
+export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
+  const table = tableOf(sites);
+  const own = new Set(table.siteOf(entry)?.networks);
+  const reached = named === ALL_SITES ? table.networks : (sites.get(named)?.networks ?? []);
+  return reached.filter((cidr) => !own.has(cidr));
+}
+
+/** One gateway sends to one other site. */
+export interface Connection {
+  readonly entry: PeerId;
+  readonly from: SiteId;
+  readonly to: SiteId;
+  /** The sites whose networks it takes: `to`, or all if that is the hub. */
+  readonly dest_site_id: string;
+  /** Neither end is the hub. */
+  readonly is_direct: boolean;
+  /** The next hops while `to` cannot be reached, in order of preference. */
+  readonly via: readonly SiteId[];
+}
+
+export const connectionKey = ({ entry, from, to }: Pick<Connection, 'entry' | 'from' | 'to'>): string =>
+  `${entry} ${from} ${to}`;
+
+/** The branch that a connection serves. */
+export const branchOf = ({ from, to, dest_site_id }: Connection): SiteId =>
+  dest_site_id === ALL_SITES ? from : to;
+
+export function connectionIn(layout: SiteLayout, entry: PeerId, from: SiteId, to: SiteId): Connection {
+  const hubs = hubsOf(layout);
+  return {
+    entry,
+    from,
+    to,
+    dest_site_id: to === layout.hub_id ? ALL_SITES : to,
+    is_direct: from !== layout.hub_id && to !== layout.hub_id,
+    via: hubs.slice(hubs.indexOf(from) + 1).filter((hub) => hub !== to),
+  };
+}
+
+/** The sites that send to this branch without a further hop. */
+export const sendersTo = (layout: SiteLayout, branch: SiteId): readonly SiteId[] =>
+  [...new Set([...hubsOf(layout), ...linkedWith(layout, branch)])].filter((site) => site !== branch);
+
+/** Each gateway of a branch sends to the hub. Each gateway of the hub, of the standby and of a linked site sends to the branch. */
+export function connectionsAmong(
+  { layout, all, get }: SitesView,
+  gatewaysOf = (site: SiteId): readonly PeerId[] => get(site)?.gateways ?? [],
+): readonly Connection[] {
+  if (layout === undefined) return [];
+  const between = (from: SiteId, to: SiteId) =>
+    gatewaysOf(from).map((entry) => connectionIn(layout, entry, from, to));
+  return all
+    .filter(({ id }) => id !== layout.hub_id)
+    .flatMap(({ id }) => [
+      ...between(id, layout.hub_id),
+      ...sendersTo(layout, id).flatMap((from) => between(from, id)),
+    ]);
+}
+
+/** A site that has lost its gateways keeps the last one as an end. Its traffic is then rejected, and its settings wait for the next gateway. */
+export function endsOfSites(
+  sites: SitesView,
+  peers: readonly PeerView[],
+): (site: SiteId) => readonly PeerId[] {
+  const leftAt = ({ departures }: PeerView): string => departures[0] ?? '~';
+  return (site) => {
+    const { gateways = [] } = sites.get(site) ?? {};
+    if (gateways.length > 0) return gateways;
+    const former = peers.filter(({ site_id }) => site_id === site);
+    return former
+      .sort((a, b) => (leftAt(a) < leftAt(b) ? -1 : 1))
+      .slice(-1)
+      .map(({ id }) => id);
+  };
+}
+
+/** The gateways that pass a connection's traffic on. */
+export const relaysOf = (sites: SitesView, { via }: Connection): readonly PeerId[] =>
+  via.flatMap((site) => sites.get(site)?.gateways ?? []);
