@@ -85,6 +85,8 @@ export interface TunnelPeerStats {
   readonly listenPort?: number | undefined;
   /** Milliseconds since an authenticated datagram came, to the engine's tick; null for never. */
   readonly heardAgoMs: number | null;
+  /** Of the best path, with the queue that its last probe met. Undefined before the first answer. */
+  readonly rttMs?: number | undefined;
   readonly phase: Phase;
   /** Its best path passes only small packets. */
   readonly isTooNarrow?: true;

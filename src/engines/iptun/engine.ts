@@ -195,6 +195,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     listenPort: state.config?.endpoint?.port,
     paths: state.paths.reports(state.peerId, clock.monotonic()),
     heardAt: state.heardAt,
+    rttMs: state.paths.roundTrip,
     phase: state.paths.phase,
     isTooNarrow: state.paths.isTooNarrow,
     mtu: state.fit.mtu,

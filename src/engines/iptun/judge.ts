@@ -59,6 +59,9 @@ export interface Sight {
 
 export class Judge {
   heardAt = NEVER;
+  /** When the last echo left, and when the last answered one did. */
+  askedAt = NEVER;
+  confirmedAt = NEVER;
   /** Undefined before the first answer. */
   delay: number | undefined;
   /** Of the round trip, 0 to 1. A run of lost echoes counts once, so that a gap weighs little. */
@@ -101,14 +104,20 @@ export class Judge {
     return this.#waiting.length > 0 && !(this.dead && this.failing >= DOWN_MS);
   }
 
+  /** The delay, or that of the last echo if it has met a longer queue. */
+  get roundTrip(): number | undefined {
+    return this.delay === undefined ? undefined : Math.max(this.delay, this.#delays.at(-1) ?? 0);
+  }
+
   /** An echo is overdue after this time. */
   get timeout(): number {
-    return 1.25 * Math.max(this.delay ?? FIRST_RTT_MS, this.#delays.at(-1) ?? 0) + 50;
+    return 1.25 * (this.roundTrip ?? FIRST_RTT_MS) + 50;
   }
 
   /** The ticket of an echo that leaves now. */
   echo(now: number): number {
     this.#ticket += 1;
+    this.askedAt = now;
     if (this.#waiting.push({ ticket: this.#ticket, at: now }) > MAX_WAITING) this.#waiting.shift();
     return this.#ticket;
   }
@@ -155,7 +164,7 @@ export class Judge {
   #answered(now: number, { echoed, rttUs }: PathTotals, answers: number): void {
     const settled = this.#waiting.findIndex(({ ticket }) => ticket === echoed) + 1;
     if (settled === 0) return;
-    this.#waiting.splice(0, settled);
+    this.confirmedAt = this.#waiting.splice(0, settled).at(-1)?.at ?? now;
     this.answers += answers;
     this.failing = 0;
     const rtt = rttUs / 1_000;

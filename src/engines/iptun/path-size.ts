@@ -1,18 +1,22 @@
 /**
  * Finds the longest datagram that reaches a peer by sending padded probes (RFC 8899). Pure. The kernel learns of a narrow hop only
  * by ICMP, which many paths filter.
+ *
+ * A probe counts as lost only once a later echo is answered. Until then it may wait in a queue, and nothing more is sent. So a check
+ * follows the round trip and the line's rate: the probes of all sizes take two seconds at 64 kbit/s.
  */
 import { MIN_FULL_DATAGRAM, outerHeaders, payloadOf, UNKNOWN_FIT } from './socket.ts';
 
 /** Ethernet, PPPoE, and common tunnels and clouds. 1344 and 1364 are the least that carry a packet of 1,280 bytes inside. */
 const COMMON_MTUS = [1500, 1492, 1476, 1460, 1450, 1436, 1420, 1400, 1380, 1364, 1344, 1280];
-/** Header, ticket and tag. If only this probe arrives, the size is at fault and not the line. */
+/** Header, ticket and tag: the size of an echo. If only echoes arrive, the size is at fault and not the line. */
 export const SMALLEST_PROBE = 40;
-/** A check ends after so many attempts, this far apart (ms), or as soon as its longest probe is answered. */
-const ATTEMPTS = 4;
+/** Copies of the longest probe in each attempt: with a loss of 20 % each way, one check in 27,000 loses all ten. Its answer ends the check. */
+const COPIES = [1, 4, 1, 4];
+/** The attempts from this one on also have the smaller sizes. */
+const LADDER_FROM = 2;
+/** The least time between two attempts, ms. */
 const ATTEMPT_MS = 500;
-/** Of the longest probe in each repeated attempt: with a loss of 20 % each way, one check in 27,000 loses all ten. */
-const COPIES = 3;
 /** Between two checks, ms: after so many bytes, while any packets flow, while the path loses full datagrams, and at rest. */
 const CHECK_MS = { busy: 3_000, used: 10_000, failed: 60_000, rest: 3_600_000 };
 const BUSY_BYTES = 150_000;
@@ -28,6 +32,12 @@ export interface SizeProbe {
   readonly ticket: number;
 }
 
+/** When the path's last echo left, and when the last answered one did. */
+export interface Echoes {
+  readonly askedAt: number;
+  readonly confirmedAt: number;
+}
+
 export class PathSize {
   /** The datagrams that arrive: all, not those with the longest packets, or only small ones. Undefined before the first check. */
   passes: 'all' | 'most' | 'small' | undefined;
@@ -37,7 +47,7 @@ export class PathSize {
   /** By probes, where they found less. */
   #found = Number.POSITIVE_INFINITY;
   #checks = 0;
-  #check: { readonly size: number; attempts: number; nextAt: number } | undefined;
+  #check: { readonly size: number; attempts: number; sentAt: number } | undefined;
   #sentBytes = 0;
   #checkedAt = NEVER;
   #raiseAt = NEVER;
@@ -83,8 +93,13 @@ export class PathSize {
     this.#checkedAt = NEVER;
   }
 
+  /** The path is down. The probes of all sizes can fill a slow line for that long, so such a check continues with the next answer. */
+  noteOutage(): void {
+    if ((this.#check?.attempts ?? 0) <= LADDER_FROM) this.doubt();
+  }
+
   /** The probes to send now. `answered`: the highest ticket that the peer has answered. `begins`: a new check may begin. */
-  due(now: number, answered: number, begins = true): readonly SizeProbe[] {
+  due(now: number, answered: number, { confirmedAt }: Echoes, begins = true): readonly SizeProbe[] {
     if (this.#check === undefined) {
       if (!begins || now - this.#checkedAt < this.#interval()) return [];
       const raises =
@@ -93,24 +108,33 @@ export class PathSize {
       const size = Math.max(MIN_FULL_DATAGRAM, raises ? this.#allowed : this.largest);
       this.#sentBytes = 0;
       this.#checks += 1;
-      this.#check = { size, attempts: 0, nextAt: now };
+      this.#check = { size, attempts: 0, sentAt: NEVER };
     }
-    const { size, attempts, nextAt } = this.#check;
+    const { size, attempts, sentAt } = this.#check;
     const smaller = COMMON_MTUS.map((mtu) => payloadOf(this.#address, mtu)).filter((one) => one < size);
-    const arrived = [size, ...smaller, SMALLEST_PROBE].find((one) => this.#ticket(one) === answered);
-    if (arrived !== size && now < nextAt) return [];
+    const arrived = [size, ...smaller].find((one) => this.#ticket(one) === answered) ?? SMALLEST_PROBE;
     // A path that is known to fail is only asked whether that has changed.
     const asksOnce = (this.passes === 'most' || this.passes === 'small') && !this.#suspects;
-    if (arrived === size || attempts === (asksOnce ? 1 : ATTEMPTS)) {
+    const wait = (asksOnce ? COPIES.length : 1) * ATTEMPT_MS;
+    if (arrived !== size && (now - sentAt < wait || confirmedAt < sentAt)) return [];
+    if (arrived === size || attempts === (asksOnce ? 1 : COPIES.length)) {
       this.#conclude(now, size, arrived);
       return [];
     }
     this.#check.attempts += 1;
-    this.#check.nextAt = now + (asksOnce ? ATTEMPTS : 1) * ATTEMPT_MS;
-    const longest = Array.from({ length: attempts === 0 ? 1 : COPIES }, () => size);
-    const ladder = [...longest, ...(asksOnce ? smaller.slice(-1) : smaller), SMALLEST_PROBE];
-    const sizes = asksOnce || attempts >= 2 ? ladder : longest;
+    this.#check.sentAt = now;
+    const longest = Array.from({ length: COPIES[attempts] ?? 0 }, () => size);
+    const ladder = attempts >= LADDER_FROM ? smaller.filter((one) => one > arrived) : [];
+    const sizes = [...longest, ...(asksOnce ? smaller.slice(-1) : ladder)];
     return sizes.map((one) => ({ size: one, ticket: this.#ticket(one) }));
+  }
+
+  /** An echo has to follow the probes. A first probe is nearly always answered, so its echo waits for `timeout`, ms. */
+  needsEcho(now: number, { askedAt }: Echoes, timeout: number): boolean {
+    const check = this.#check;
+    return (
+      check !== undefined && askedAt < check.sentAt && (check.attempts > 1 || now - check.sentAt >= timeout)
+    );
   }
 
   #interval(): number {
@@ -119,11 +143,9 @@ export class PathSize {
     return this.#sentBytes >= BUSY_BYTES ? CHECK_MS.busy : CHECK_MS.used;
   }
 
-  #conclude(now: number, size: number, arrived: number | undefined): void {
+  #conclude(now: number, size: number, arrived: number): void {
     this.#check = undefined;
     this.#checkedAt = now;
-    // Without any answer the line is down, which says nothing about sizes.
-    if (arrived === undefined) return;
     const passes = arrived >= MIN_FULL_DATAGRAM ? 'all' : arrived > SMALLEST_PROBE ? 'most' : 'small';
     this.#suspects = passes !== (this.passes ?? 'all') && !this.#suspects;
     if (this.#suspects) return;

@@ -65,6 +65,11 @@ export class PeerPaths {
     return this.#calls.size.passes === 'small';
   }
 
+  /** Of the path of the calls, ms. */
+  get roundTrip(): number | undefined {
+    return this.#steering.judgeOf(this.#steering.calls)?.roundTrip;
+  }
+
   /** The calls take a TCP link in place of UDP. */
   get isOverLink(): boolean {
     return this.#calls.totals.link === LINK.open;

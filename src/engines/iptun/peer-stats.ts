@@ -21,6 +21,7 @@ export interface PeerFacts {
   readonly endpoint: { readonly address: string; readonly port: number } | undefined;
   readonly listenPort?: number | undefined;
   readonly heardAt: number | undefined;
+  readonly rttMs?: number | undefined;
   readonly phase: TunnelPeerStats['phase'];
   readonly isTooNarrow?: boolean;
   readonly paths?: TunnelPeerStats['paths'];
@@ -41,6 +42,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
         : `${endpoint.address.includes(':') ? `[${endpoint.address}]` : endpoint.address}:${endpoint.port}`,
     listenPort: facts.listenPort,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
+    rttMs: facts.rttMs,
     phase: facts.phase,
     ...(facts.isTooNarrow && { isTooNarrow: true }),
     ...(paths && { paths }),

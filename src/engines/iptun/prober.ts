@@ -22,6 +22,9 @@ const FORGOTTEN_MS = 25_000;
 const FOLLOWS_FROM_MS = 10_000;
 /** The least time between echoes that answer a sign of life, and between those of a standby. */
 const SPACING_MS = 200;
+/** About so many echoes leave within one timeout at most, which is enough for the judge. They leave at steps of the second time. */
+const ECHOES_IN_FLIGHT = 10;
+const STEP_MS = 100;
 /** A dead path tries its first fresh port after this time, and the next ones at up to the second interval. */
 const FRESH_MS = 2_000;
 const MAX_FRESH_MS = 30_000;
@@ -104,7 +107,8 @@ export class Prober {
           since >= (this.#heard === 'woken' && affords ? FOLLOWS_FROM_MS : 0.9 * period));
     const returns = totals.onFreshPort > 0 && judge.works && now >= this.#returnAt;
     const isAsked = called || (affords && !answersOnly && (this.#greets || returns));
-    const spacing = budget && !isAsked ? SPACING_MS : 0;
+    const least = Math.floor(judge.timeout / ECHOES_IN_FLIGHT / STEP_MS) * STEP_MS;
+    const spacing = isAsked ? 0 : Math.max(budget ? SPACING_MS : 0, least);
     this.dueAt = Math.max(isAsked ? now : this.#nextAt(now, totals, duty), this.#probedAt + spacing);
     if (now < this.dueAt)
       return this.#takesTurn(now, totals, duty) ? { ticket: 0, targets: ['current'] } : undefined;

@@ -214,7 +214,7 @@ export class Steering {
     const sleeps = calls.alternates && this.#ways.length === 1 && calls.path.totals.link === LINK.closed;
     let rest = this.#insists(calls, peer) ? 0 : sleeps ? PERIOD.rest : REST_MS;
     for (const { judge, prober, path, carriedAt } of this.#ways) {
-      if (judge.awaits || path.size.checks) return 0;
+      if (judge.awaits || (path.size.checks && !judge.dead)) return 0;
       if (prober.dueAt > now) rest = Math.min(rest, prober.dueAt - now);
       if (now - carriedAt <= CARRYING_MS) rest = Math.min(rest, this.#ways.length > 1 ? 0 : REST_MS / 2);
     }
@@ -260,7 +260,8 @@ export class Steering {
     const period = standby ? standbyPeriod(sharers) : PERIOD.rest;
     const opensWithin = path.hasEndpoint ? undefined : period;
     way.judge.observe(now, { totals, step, fits, opensWithin });
-    if (isVoid || (way.judge.phase === 'down' && way.judge.dead)) size.doubt();
+    if (isVoid) size.doubt();
+    else if (way.judge.phase === 'down' && way.judge.dead) size.noteOutage();
     return way;
   }
 
@@ -369,9 +370,11 @@ export class Steering {
       // A NAT may let a probe in only just after the peer was heard.
       const isOpen = judge.answers > 0 && now - judge.heardAt <= REST_MS;
       const begins = isOpen && (!way.saves || budget.spares || path.size.passes === undefined);
-      for (const probe of path.size.due(now, path.totals.sized, begins))
+      for (const probe of path.size.due(now, path.totals.sized, judge, begins))
         probes.push({ ...probe, path: path.number, target: 'current' });
       for (const target of targets) probes.push({ path: path.number, size: SMALLEST_PROBE, ticket, target });
+      if (path.size.needsEcho(now, judge, judge.timeout))
+        probes.push({ path: path.number, size: SMALLEST_PROBE, ticket: judge.echo(now), target: 'current' });
     }
     return [...probes, ...this.#trains(now, largest)];
   }

@@ -38,22 +38,28 @@ t.test('the size follows a path that drops long datagrams silently', async (t) =
   const size = new PathSize();
   size.routed('192.0.2.1', 1500);
   let [now, answered] = [0, 0];
+  const echoes = { askedAt: -1, confirmedAt: -1 };
   /** Answers how many probes were sent. */
   function run(seconds: number, arrives: (size: number, nth: number) => boolean): number {
     let count = 0;
     for (const end = now + seconds * 1000; now < end; now += TICK_MS) {
       size.sent(200);
-      for (const probe of size.due(now, answered)) {
+      for (const probe of size.due(now, answered, echoes)) {
         count += 1;
         if (arrives(probe.size, count)) answered = Math.max(answered, probe.ticket);
       }
+      if (arrives(40, 0)) echoes.askedAt = echoes.confirmedAt = now;
     }
     return count;
   }
   t.strictSame([run(60, () => true), size.largest], [6, 1472], 'a sound path costs one probe in 10 s');
   run(60, (_, nth) => nth % 3 === 0);
   t.equal(size.largest, 1472, 'loss is not narrowness');
-  run(60, () => false);
+  t.equal(
+    run(60, () => false),
+    1,
+    'a silent path gets no second probe',
+  );
   t.equal(size.largest, 1472, 'nor is silence');
   run(13, (one) => one <= 1380);
   t.equal(size.largest, 1372);
