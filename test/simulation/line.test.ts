@@ -6,6 +6,7 @@ import t from 'tap';
 import { seeds } from '../seeds.ts';
 import { createSimulator, drawLine, drawMobile, parse, type Scenario, use, words } from './line/scenarios.ts';
 import { AIMS, type AimName } from './line/search.ts';
+import { seededRandom } from './virtual-clock.ts';
 
 const DSL = { down: 30, up: 6, rtt: 30, queue: 300 };
 const SHALLOW = { down: 50, rtt: 80, queue: 10 };
@@ -65,6 +66,17 @@ t.test('a slow and long line gets a short queue too', async (t) => {
     const scenario = { down, rtt, queue: 200, from: 8, seconds: 16 };
     const { use, callMedian } = run(scenario);
     t.ok(use > 0.97 && callMedian - rtt < 8 + 60 / down, words(scenario), { use, callMedian });
+  }
+});
+
+t.test('the first window of a transfer does not flood a very slow line', async (t) => {
+  for (const seed of FEW_SEEDS) {
+    const { fraction } = seededRandom(seed);
+    const [down, rtt] = [0.064 * 2 ** fraction(), 300 + 500 * fraction()];
+    // The simulator's call would fill such a line alone.
+    const line = { seed, down, rtt, queue: 5_000, begin: 3, callsFrom: 99 };
+    const [start, whole] = [run({ ...line, from: 3, seconds: 6 }), run({ ...line, from: 3, seconds: 33 })];
+    t.ok(start.sent < 2 * down && whole.rate > 0.8 * down, words(line), { start, whole });
   }
 });
 

@@ -141,6 +141,7 @@ class Association : public Lane {
   void AskLine(int64_t now_us);
   bool WindowOpen() const { return in_flight_ < (bundle_->Sparse(*this) ? 2 : 1) * allowance_.window; }
   int64_t PingAt() const;
+  int64_t ProbeAt() const;
   bool Probes() const { return probing_ && !allowance_.own_loss; }
   // Writes an ACK, and answers its length; 0 if it needs more than `room`.
   size_t WriteAck(int64_t now_us, uint8_t* to, size_t room);

@@ -20,7 +20,11 @@ struct Lane {
   // Offers the other lanes the oldest unacknowledged datagram that left after that time. False if there is none.
   virtual bool HandOverOne(int64_t sent_after) = 0;
 
-  int64_t UnansweredFor(int64_t now_us) const { return unanswered_since == kNever ? 0 : now_us - unanswered_since + 1; }
+  // The limits on this time allow for a round trip of a second. The rest of a longer one does not count.
+  int64_t UnansweredFor(int64_t now_us) const {
+    if (unanswered_since == kNever) return 0;
+    return std::max<int64_t>(now_us - unanswered_since - std::max<int64_t>(srtt - 1'000'000, 0), 0) + 1;
+  }
   // The time for a small message. A lost datagram costs a few round trips.
   double Cost() const { return static_cast<double>(srtt) * (1 + 20 * loss) + (limited ? 6000 / rate : 0); }
 

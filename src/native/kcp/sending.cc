@@ -57,6 +57,12 @@ int64_t Association::PingAt() const {
   return dialer_ ? last + 5 * every : std::max(last, heard_at) + 12 * every;
 }
 
+// The probes that measure the loss take a quarter of 64 kbit/s, so they give way to any queue.
+int64_t Association::ProbeAt() const {
+  const int64_t queue = allowance_.base_rtt_us > 0 ? srtt - allowance_.base_rtt_us : 0;
+  return probed_at_ + std::max(kProbeEveryUs, queue);
+}
+
 bool Association::HasData(int64_t now_us) {
   Lanes& lanes = bundle_->lanes;
   while (!bundle_->HasData(*this)) {
@@ -81,7 +87,7 @@ void Association::Tick(int64_t now_us, Batch* out) {
   if (now_us >= timeout_at_ && in_flight_ > 0) {
     // No acknowledgement at all: the oldest go again, past the window, and what comes back tells about the rest.
     backoff_ = std::min(backoff_ + 1, kMostBackoff);
-    const int64_t longest = bundle_->lanes.several() ? std::max(kLaneTimeoutUs, Timeout()) : kLongestTimeoutUs;
+    const int64_t longest = bundle_->lanes.several() ? std::max(kLaneTimeoutUs, Timeout()) : std::max(kLongestTimeoutUs, srtt);
     timeout_at_ = now_us + std::min(Timeout() << backoff_, longest);
     probes_ = 2;
     int found = 0;
@@ -107,7 +113,7 @@ void Association::Tick(int64_t now_us, Batch* out) {
     pinged_at_ = now_us;
     want_ping = true;
   }
-  if (Probes() && now_us - probed_at_ >= kProbeEveryUs) {
+  if (Probes() && now_us >= ProbeAt()) {
     probed_at_ = now_us;
     want_ping = true;
   }
@@ -309,7 +315,7 @@ int64_t Association::NextAt(int64_t now_us) const {
   int64_t next = std::min({ack_at_, bundle_->ControlAt(*this), bundle_->AskAt(4 * Timeout()), loss_at_, path_.NextAt(kNever),
                            in_flight_ > 0 ? timeout_at_ : kNever, PingAt()});
   if (group_open_) next = std::min(next, GroupDue());
-  if (Probes()) next = std::min(next, probed_at_ + kProbeEveryUs);
+  if (Probes()) next = std::min(next, ProbeAt());
   const bool declines = !want_ping && dry && bundle_->lanes.lead() != this;
   if ((declines && bundle_->waiting()) || (doubted && bundle_->lanes.several())) next = std::min(next, now_us + kLookUs);
   if (declines || !(bundle_->waiting() || want_ping)) return next;

@@ -8,6 +8,8 @@ constexpr int64_t kTargetUs = 16'000;
 // Before anything is known: 64 packets at 100 Mbit/s.
 constexpr double kFirstRate = 12.5, kFirstWindow = 64 * kPacket;
 constexpr double kLeastWindow = 6 * kPacket;
+// A full packet that takes so much longer than a short one shows a line of 300 kbit/s or less. Less may be jitter.
+constexpr int64_t kSlowPacketUs = 40'000;
 constexpr double kSlowestPacketUs = 100'000;
 // A shorter delay at a loss may be jitter, on a line with a policer and no buffer.
 constexpr double kLeastBufferUs = 6000;
@@ -31,6 +33,9 @@ double Real(int64_t value) { return static_cast<double>(value); }
 void Model::Report(int64_t now_us, const Feedback& feedback) {
   if (feedback.rtt_us > 0) delay_.Note(now_us, feedback);
   if (!delay_.known()) return;
+  const bool has_full_packet =
+      feedback.rtt_us > 0 && !feedback.self_regulated && static_cast<double>(feedback.delivered) > 0.8 * kPacket;
+  if (has_full_packet && (full_packet_rtt_ == 0 || feedback.rtt_us < full_packet_rtt_)) full_packet_rtt_ = feedback.rtt_us;
   const int64_t sent_at = now_us - (feedback.rtt_us > 0 ? feedback.rtt_us : delay_.rtt()), passed = now_us - reported_at_;
   meter_.Note(now_us - delay_.back(), sent_at, feedback.delivered, 2 * delay_.rtt() + 100'000);
   if (feedback.backlogged) {
@@ -85,6 +90,13 @@ void Model::FollowBuffer(int64_t passed_us) {
 }
 
 int64_t Model::PacketTime() const { return rate_ > 0 ? static_cast<int64_t>(std::min(kPacket / rate_, kSlowestPacketUs)) : 0; }
+
+// The usual first window lasts 12 s at 64 kbit/s. A line that slow gets the data of a round trip and a second.
+double Model::FirstWindow() const {
+  const int64_t packet_us = full_packet_rtt_ == 0 ? 0 : full_packet_rtt_ - delay_.base();
+  if (packet_us < kSlowPacketUs) return kFirstWindow;
+  return std::clamp(kPacket * Real(delay_.base() + 1'000'000) / Real(packet_us), kLeastWindow, kFirstWindow);
+}
 
 // A slow sender keeps a few packets more, which also moves several senders towards equal shares.
 int64_t Model::UsualTarget() const { return std::max(kTargetUs, delay_.base() / 8) + 3 * PacketTime(); }
@@ -177,7 +189,7 @@ double Model::Gain() const {
 }
 
 Allowance Model::Allow(int64_t now_us) const {
-  Allowance allowance{kFirstRate, static_cast<uint64_t>(kFirstWindow), rivals_.NextChange(now_us), !searching(), !QueueStands()};
+  Allowance allowance{kFirstRate, static_cast<uint64_t>(FirstWindow()), rivals_.NextChange(now_us), !searching(), !QueueStands()};
   if (trims_ && trim_.tries()) allowance.has_room = true;
   if (delay_.known()) allowance.base_rtt_us = delay_.base();
   if (loss_.known()) allowance.own_loss = loss_.own();
@@ -187,7 +199,8 @@ Allowance Model::Allow(int64_t now_us) const {
   if (searching()) {
     // Each round trip's packets leave as a train, whose arrival shows the line's rate before they can fill its queue.
     allowance.rate = std::max(Gain() * rate_ * sent_per_arrived, best_round_ < allowance.window / 2 ? kFirstRate : 0);
-    allowance.window = std::max(allowance.window, 4 * best_round_);
+    // The search ends only after ten packets have met a queue, which takes seconds on a slow line.
+    if (FirstWindow() == kFirstWindow || !QueueStands()) allowance.window = std::max(allowance.window, 4 * best_round_);
     return allowance;
   }
   // A short queue shows that a dip of the line is over.

@@ -34,6 +34,7 @@ class Model {
 
   bool searching() const { return full_rate_ == 0; }
   int64_t PacketTime() const;
+  double FirstWindow() const;
   int64_t UsualTarget() const;
   int64_t OwnTarget() const;
   int64_t Target() const { return rivals_.foreign() + OwnTarget(); }
@@ -55,6 +56,8 @@ class Model {
   // The most bytes that have arrived within one round trip.
   uint64_t best_round_ = 0;
   int64_t reported_at_ = 0, full_at_ = 0;
+  // The least round trip of a full packet; 0 before the first.
+  int64_t full_packet_rtt_ = 0;
   // Of the backlogged senders: Feedback's `lag_us` and `self_regulated`.
   int64_t lag_us_ = 0;
   bool trims_ = false;

@@ -42,6 +42,9 @@ constexpr int64_t kRestUs = 10 * kSecond;
 // While flows wait for a link, a dial begins so often in spite of the backoff.
 constexpr int64_t kHurriedUs = kSecond * 9 / 10;
 
+// The time that a link's handshake gets. It takes two round trips, and a full buffer makes each last seconds.
+inline int64_t HandshakeLimit(int64_t usual_us, int64_t rtt_us) { return std::clamp(4 * rtt_us, usual_us, 4 * usual_us); }
+
 enum class Phase : uint8_t { kProbing, kUp, kSuspect, kDown };
 
 // `PathCause` of src/engines/contract.ts.

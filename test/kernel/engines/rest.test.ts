@@ -105,6 +105,22 @@ t.test('links in both directions share their proof, and dead ones are still repl
   await t.resolves(until(async () => (await dialed(lab)) >= before + 2, 'both links are replaced'));
 });
 
+t.test(
+  'an exit that refuses is dialed once in each backoff, and the first link fills the pool',
+  async (t) => {
+    const lab = await startLab();
+    t.teardown(() => lab.stop());
+    const mend = await lineOf(lab).fault('refusing', 'tcp dport 61000 reject with tcp reset');
+    await lab.restart('entry', {});
+    await sleep(4_000);
+    // Eight at first, and then one after each of 50 ms to 2 s.
+    const { failed } = (await lab.entry.stats()).carriers['exit'];
+    t.ok(failed > 0 && failed <= 8 + 8, `${failed} dials`);
+    await mend();
+    await t.resolves(whenWarm(lab));
+  },
+);
+
 t.test('a new session trains its links only after a bulk flow', async (t) => {
   const TRAINED = 100_000;
   const lab = await startLab();

@@ -126,7 +126,7 @@ void Run(const Words& given) {
   const int64_t begin = kBegin + given.Time("begin"), apart = given.Time("apart"), trace = given.Time("trace") / 1000;
   const int64_t rest_from = kBegin + given.Time("restFrom"), rest_until = kBegin + given.Time("restUntil");
   const int64_t kcp_from = direct ? kBegin + given.Time("kcpAt", 1e6) : begin;
-  const int64_t calls_from = std::max(from, kBegin + 3 * kSecond);
+  const int64_t calls_from = std::max(from, kBegin + given.Time("callsFrom", 3));
   const int64_t searches_until = kBegin + given.Time("searchesUntil", 1e6);
   std::vector<double> calls;
   double called = 0, others_before = 0, traced = 0, others_traced = 0;

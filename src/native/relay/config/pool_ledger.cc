@@ -56,6 +56,7 @@ void PoolLedger::Answered(size_t thread) {
 bool PoolLedger::BeginDial(size_t warm, size_t most) {
   const std::lock_guard lock(mutex_);
   if (backing_off_ || idle_ + dialing_ >= waiting_ + warm || dialing_ >= kMostDialing || links_ >= most) return false;
+  if (failing_ && dialing_ > waiting_) return false;
   dialing_ += 1;
   links_ += 1;
   return true;
@@ -72,6 +73,7 @@ bool PoolLedger::BeginUnasked(size_t most) {
 void PoolLedger::EndDial() {
   const std::lock_guard lock(mutex_);
   dialing_ -= 1;
+  failing_ = false;
 }
 
 size_t PoolLedger::RemoveLink(bool dialing) {
@@ -83,6 +85,7 @@ size_t PoolLedger::RemoveLink(bool dialing) {
 
 std::optional<int64_t> PoolLedger::BeginBackoff(const Limits& limits) {
   const std::lock_guard lock(mutex_);
+  failing_ = true;
   if (std::exchange(backing_off_, true)) return std::nullopt;
   const int64_t wait = std::min(limits.most_backoff_us, std::max<int64_t>(kLeastBackoffUs, backoff_us_));
   backoff_us_ = wait * 2;

@@ -57,6 +57,8 @@ class PoolLedger {
   // `idle_` includes the links between two threads, `links_` includes those being dialed.
   size_t idle_ = 0, waiting_ = 0, dialing_ = 0, links_ = 0;
   bool backing_off_ = false;
+  // No dial has succeeded since the last failure. One dial then tests the path for all warm links.
+  bool failing_ = false;
   std::atomic<int64_t> backoff_us_{0};
 };
 

@@ -111,9 +111,22 @@ Link* Links::Begin(int fd) {
   links_.insert(link);
   capacity_.AddSocket();
   thread_.Watch(link);
-  thread_.After(&link->timer, Micros(thread_.limits().handshake_timeout),
-                [this, link] { Close(link, "the carrier handshake took too long"); });
+  thread_.After(&link->timer, Micros(thread_.limits().handshake_timeout), [this, link] { CheckHandshake(link); });
   return link;
+}
+
+// A stranger gets only the usual time, however slowly it answers.
+void Links::CheckHandshake(Link* link) {
+  uint64_t rtt_us = 0;
+  if (link->session != nullptr) {
+    const PathCounters& counters = *link->path->counters;
+    if (PathSample own; link->stage != Link::Stage::kConnect && SamplePath(link->fd, &own)) rtt_us = own.rtt_us;
+    if (link->dialer()) rtt_us = std::max<uint64_t>({rtt_us, counters.rtt_us, counters.datagrams.rtt_us});
+  }
+  const int64_t limit = path::HandshakeLimit(Micros(thread_.limits().handshake_timeout), static_cast<int64_t>(rtt_us));
+  const int64_t left = link->begun_at + limit - thread_.now();
+  if (left <= 0) return Close(link, "the carrier handshake took too long");
+  thread_.After(&link->timer, left, [this, link] { CheckHandshake(link); });
 }
 
 void Links::Tune(int fd) {

@@ -80,6 +80,7 @@ class Links {
   static constexpr size_t kInput = kFramesAtOnce * kMaxFrame;
 
   Link* Begin(int fd);
+  void CheckHandshake(Link* link);
   void Tune(int fd);
   void StartHello(Link* link);
   void ContinueHello(Link* link, std::shared_ptr<Session> session);

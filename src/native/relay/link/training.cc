@@ -7,6 +7,10 @@ namespace {
 
 // A first window's worth, then twice as much each round trip, up to the sum.
 constexpr uint32_t kFirstTraining = 16 * 1024, kTraining = 512 * 1024;
+// One segment comes first. If it adds this much to the round trip, the line is under 160 kbit/s or already full. The first
+// rounds of four links would then occupy it for seconds.
+constexpr uint32_t kSample = 1400;
+constexpr int64_t kSampleDelayUs = 150 * 1000;
 // A path that is this slow is not to be filled with PAD.
 constexpr int64_t kTrainingUs = 1500 * 1000;
 // So many links to one peer are trained within this time.
@@ -26,7 +30,7 @@ void Training::Start(Link* link) {
   if (counters.trainable++ >= kTrainedLinks && !needed) return;
   if (counters.trained_since.Due(thread_.now(), kTrainingsPerUs)) counters.trained = 0;
   if (counters.trained++ >= kTrainedLinks) return;
-  link->training = kFirstTraining;
+  link->training = kSample;
   link->training_at = thread_.now();
   SendRound(link);
 }
@@ -49,6 +53,12 @@ void Training::SendRound(Link* link) {
 
 // A PONG on an idle link: all PAD of the round has arrived, and so has the answer to it.
 void Training::Continue(Link* link) {
+  if (link->training == kSample) {
+    const int64_t delay = thread_.now() - std::exchange(link->training_at, thread_.now()) - link->congestion.least_rtt_us;
+    link->training = delay < kSampleDelayUs ? kFirstTraining : 0;
+    if (link->training > 0) SendRound(link);
+    return;
+  }
   const uint32_t done = 2 * link->training - kFirstTraining;
   link->training *= 2;
   if (done + link->training <= kTraining && thread_.now() - link->training_at < kTrainingUs) {

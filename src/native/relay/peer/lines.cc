@@ -301,7 +301,7 @@ void Lines::Count(const Path* path, const kcp::Association& association) {
   const std::optional<double> loss_there = association.allowance().own_loss;
   const kcp::Totals& totals = association.totals();
   LineCounters& counters = *thread_.counters().Line(path::NameOf(path->id.peer, path->id.number));
-  counters.rtt_us = static_cast<uint64_t>(association.srtt);
+  counters.rtt_us = path->counters->datagrams.rtt_us = static_cast<uint64_t>(association.srtt);
   // Loss on the way here includes congestion, unless the peer has told the two apart.
   const line::View here = path->ledger->Incoming();
   const double loss_here = (here.flags & line::View::kLossKnown) != 0 ? here.own_loss_ppm / 1e6 : association.loss_here();
