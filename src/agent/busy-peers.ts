@@ -42,8 +42,8 @@ export function watchBusyPeers(deps: BusyPeersDeps) {
   let before: ReadonlyMap<string, number> = new Map();
   function look(): void {
     const tunnels = deps.tunnel.stats();
-    for (const { peerId, heardAgoMs } of tunnels.peers)
-      if (heardAgoMs !== null) deps.gossip.heardInTunnel(peerId as PeerId, heardAgoMs);
+    for (const { peerId, heardAgoMs, rttMs } of tunnels.peers)
+      if (heardAgoMs !== null) deps.gossip.heardInTunnel(peerId as PeerId, heardAgoMs, rttMs);
     const sums = trafficByPeer(deps, tunnels);
     for (const [peer, sum] of sums) {
       if (sum === before.get(peer)) continue;

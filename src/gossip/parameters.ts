@@ -119,6 +119,10 @@ export const OWN_LATENESS = 0.25;
 
 /** Limit of one gossip request, ms: at least 2 s, so that a slow link is not taken for a dead one. */
 export const requestTimeout = (heartbeat: number): number => Math.max(2_000, heartbeat);
+/** On a slow line a request gets so many round trips instead: one each for TCP, TLS and itself, and one for their bytes. */
+export const REQUEST_ROUND_TRIPS = 4;
+/** The most that a slow line adds up to, and the limit of a joining host's pulls, ms. PULL_EVENTS deflate to about 100 kB, which take 25 s at 32 kbit/s. */
+export const MAX_REQUEST_TIMEOUT = 45_000;
 
 /**
  * Lifeguard's dynamic suspicion (memberlist, suspicion.go): from max down to min as members confirm,
@@ -239,10 +243,13 @@ export const forkReport = (heartbeat: number): number => 2 * (forkSearch(heartbe
 export const SETTLE_LIMIT = 15_000;
 /** Limit of a test of the data planes' ports, ms: beyond what one port is given (src/engines/reach/port-probes.ts). */
 export const REACH_LIMIT = 4_000;
+/** A port counts as closed only after so many round trips, but within the second time, ms. A link takes two, and its report one more. */
+export const REACH_ROUND_TRIPS = 4;
+export const MAX_REACH_LIMIT = 3 * REACH_LIMIT;
 /** Pause between two questions how far the other side has come with it, ms. */
 export const REACH_POLL = 100;
 /** How long this side listens for a peer that began one and does not end it, ms. */
-export const REACH_ANSWERING = 2 * REACH_LIMIT;
+export const REACH_ANSWERING = MAX_REACH_LIMIT + REACH_LIMIT;
 /**
  * How long after its start a `peers add` still waits for events, ms: what follows takes up to 10 s, and then whoever asked has given up
  * (LAST_TRY). Clocks that differ keep two logs apart for longer than anybody waits.
@@ -250,8 +257,6 @@ export const REACH_ANSWERING = 2 * REACH_LIMIT;
 export const LAST_WAIT = 18_000;
 /** How long a member waits for the routes of the hub, ms: setup waits 10 s for its welcome. */
 export const ROUTES_LIMIT = 6_000;
-/** Limit of one pull of a joining host, ms: PULL_EVENTS deflate to about 100 kB, which take 25 s at 32 kbit/s. */
-export const JOIN_PULL_TIMEOUT = 45_000;
 /** How long the side that was asked to join holds on to the other one until the log says that it is a member, ms. */
 export const JOIN_LIMIT = 30_000;
 /**

@@ -26,6 +26,9 @@ const STAGGER_MS = 1_500;
 /** The first endpoint that refuses is dialed again so often while others are silent, ms: its agent may be restarting. */
 const REDIAL_MS = 2_000;
 
+/** A shorter round trip fits any connector's usual limit, ms. */
+const SLOW_ROUND_TRIP_MS = 1_000;
+
 const SENT = 'undici:client:sendHeaders';
 
 const BY_CODE: Readonly<Record<string, TransportFault>> = {
@@ -76,6 +79,15 @@ export function createHttpTransport(
     listeners.get(Reflect.get(request, 'body'))?.(socket);
   };
   subscribe(SENT, onSent);
+  /** By origin, ms. Only the slow ones are kept. */
+  const roundTrips = new Map<string, number>();
+  const { connect } = options;
+  const connectInTime: buildConnector.connector | undefined =
+    connect &&
+    ((target, callback) => {
+      const roundTripMs = roundTrips.get(`${target.protocol}//${target.host}`);
+      connect(Object.assign({ roundTripMs }, target), callback);
+    });
   const createAgent = () =>
     new Agent({
       connections: CONNECTIONS,
@@ -83,7 +95,7 @@ export function createHttpTransport(
       keepAliveMaxTimeout: KEEP_ALIVE,
       maxResponseSize: MAX_BODY,
       // The handshake and the sealed answers authenticate the peer, not a certificate's name.
-      connect: options.connect ?? { rejectUnauthorized: false, timeout: 5_000 },
+      connect: connectInTime ?? { rejectUnauthorized: false, timeout: 5_000 },
     });
   let agent = createAgent();
   const dead = createDeadAddresses();
@@ -198,6 +210,10 @@ export function createHttpTransport(
 
   return {
     post,
+    noteRoundTrip(endpoint, ms) {
+      if (ms >= SLOW_ROUND_TRIP_MS) roundTrips.set(new URL(endpoint).origin, ms);
+      else if (roundTrips.size > 0) roundTrips.delete(new URL(endpoint).origin);
+    },
     reconnect() {
       void agent.destroy();
       agent = createAgent();

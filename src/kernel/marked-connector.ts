@@ -14,6 +14,8 @@ const IPPROTO_TCP = 6;
 const TCP_MAXSEG = 2;
 /** Fits IPv6's least MTU, in both directions. With longer segments a narrow hop without ICMP passes heartbeats and drops changes. */
 const SAFE_MSS = 1220;
+/** On a slow line, TCP and TLS each get so many round trips: one, and the repetition of a lost packet. */
+const ROUND_TRIPS = 3;
 
 export interface MarkedConnectorOptions {
   readonly addon: NativeAddon;
@@ -51,9 +53,10 @@ export function createMarkedConnector(options: MarkedConnectorOptions): buildCon
 }
 
 export async function dialMarked(
-  options: MarkedConnectorOptions,
-  target: Pick<URL, 'protocol' | 'hostname' | 'port'>,
+  usual: MarkedConnectorOptions,
+  target: Pick<URL, 'protocol' | 'hostname' | 'port'> & { readonly roundTripMs?: number | undefined },
 ): Promise<Socket> {
+  const options = { ...usual, timeoutMs: Math.max(usual.timeoutMs, ROUND_TRIPS * (target.roundTripMs ?? 0)) };
   const host = target.hostname.replace(/^\[|\]$/g, '');
   const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
   let first: unknown;

@@ -17,6 +17,8 @@ export interface Path {
   readonly loss: number;
   readonly minDelay: number;
   readonly maxDelay: number;
+  /** The rate at which each body passes; unlimited by default. */
+  readonly kbit?: number;
 }
 
 /** Hosts, a network between them, and time; all of it follows from one seed. */
@@ -147,8 +149,11 @@ export class World {
     const endpoint = options.endpoints.find((one) => this.#at(one) !== undefined) ?? '';
     const to = this.#at(endpoint);
     const slow = from.slowness + (to?.slowness ?? 0);
-    const delay = () =>
-      slow + this.path.minDelay + random.fraction() * (this.path.maxDelay - this.path.minDelay);
+    const delay = (bytes = 0) =>
+      slow +
+      (8 * bytes) / (this.path.kbit ?? Infinity) +
+      this.path.minDelay +
+      random.fraction() * (this.path.maxDelay - this.path.minDelay);
     const obstacle = (a: Node, b: Node): 'lost' | 'partitioned' | 'blocked' | undefined => {
       if (this.groups !== undefined && this.groups(a) !== this.groups(b)) return 'partitioned';
       if (this.blocked.has(`${a.index}>${b.index}`)) return 'blocked';
@@ -182,7 +187,7 @@ export class World {
     if (cut(from, to)) return;
     this.underWay += 1;
     const body = this.tap?.(options, from, to) ?? options.body;
-    time.after(delay(), () => {
+    time.after(delay(body.length), () => {
       this.underWay -= 1;
       if (to.machine === undefined) {
         this.fates.down += 1;
@@ -201,7 +206,7 @@ export class World {
       if (cut(to, from)) return;
       this.fates.answered += 1;
       this.bytes += response.body.length;
-      time.after(delay(), () =>
+      time.after(delay(response.body.length), () =>
         finish({ kind: 'answer', status: response.status, body: response.body, endpoint }),
       );
     });

@@ -15,7 +15,7 @@ import { portTest, type TunnelPort } from './tunnel-port.ts';
 
 /** Until a port that does not answer counts as closed, ms: a SYN that got lost is sent again after one and three seconds. */
 const PATIENCE = 3_500;
-/** Pause between two datagrams, ms: one that gets lost proves nothing. */
+/** Pause between two datagrams, ms: one that gets lost proves nothing. After PATIENCE, each pause doubles the time so far. */
 const AGAIN = 200;
 /** Probes share a HELLO for so long, ms. A peer keeps only four unconfirmed ones of a session, and the relay needs one. */
 const SAME_HELLO = 5_000;
@@ -53,9 +53,12 @@ export function createDataPlaneTries(ports: DataPlane['ports'], deps: DataPlaneT
   ): (() => void) => {
     const socket = speakWith(addon, target, mark, heard);
     let cancel = (): void => {};
+    let waited = 0;
     const send = (): void => {
       socket.send(bytes);
-      cancel = clock.after(AGAIN, send);
+      const pause = waited < PATIENCE ? AGAIN : waited;
+      waited += pause;
+      cancel = clock.after(pause, send);
     };
     send();
     return () => {

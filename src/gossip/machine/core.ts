@@ -214,6 +214,8 @@ export type PostOutcome =
 /** The way to other agents. `done` is called exactly once, never before `post` returns. */
 export interface Transport {
   post(options: PostOptions, done: (outcome: PostOutcome) => void): void;
+  /** The tunnel has measured this round trip to the endpoint's host, ms. New connections to it get enough time. */
+  noteRoundTrip?(endpoint: string, ms: number): void;
 }
 
 /** One line for the operator's log. Never a secret. */

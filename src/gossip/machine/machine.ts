@@ -14,7 +14,7 @@ import {
   forkReport,
   forkSearch,
   HANDSHAKE_TIMEOUT,
-  JOIN_PULL_TIMEOUT,
+  MAX_REQUEST_TIMEOUT,
   PUSH_ALL_LIMIT,
   REPLACE_WITHIN,
   requestTimeout,
@@ -51,6 +51,7 @@ import { createReach, type Reach } from './reach.ts';
 import { createRecall } from './recall.ts';
 import { createReception } from './reception.ts';
 import { createReports } from './reports.ts';
+import { createRequestLimits } from './request-limits.ts';
 import { createRest } from './rest.ts';
 import { createRewinds, type Rewinds } from './rewind.ts';
 import { createRoutedNetworks } from './routed-networks.ts';
@@ -126,8 +127,8 @@ export interface Machine {
   isReached(peer: PeerId): boolean;
   /** See `Rest.wake`. */
   wake(peer: PeerId): void;
-  /** See `Silence.heardInTunnel`. */
-  heardInTunnel(peer: PeerId, agoMs: number): void;
+  /** See `Silence.heardInTunnel`. `rttMs`: the round trip of the tunnel's probes. */
+  heardInTunnel(peer: PeerId, agoMs: number, rttMs?: number): void;
 }
 
 const NEVER_SEEN: PeerObservation = {
@@ -241,22 +242,21 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     { heartbeat },
   );
 
+  const limits = createRequestLimits();
   const call = (link: Link, request: Request, done: (result: CallResult) => void): void =>
-    ways.attempt(link, (endpoints, settle) =>
-      channel.call(
-        link.peer,
-        endpoints,
-        request,
+    ways.attempt(link, (endpoints, settle) => {
+      const startedAt = deps.clock.monotonic();
+      const limit =
         request.kind === 'pull' && joinHold.through() === link.peer
-          ? JOIN_PULL_TIMEOUT
-          : requestTimeout(heartbeat) * membership.patience(link),
-        (result) => {
-          if (!settle(faultOf(result)) || !running) return;
-          membership.observe(link, result);
-          done(result);
-        },
-      ),
-    );
+          ? MAX_REQUEST_TIMEOUT
+          : limits.limitOf(link, request.kind, requestTimeout(heartbeat) * membership.patience(link));
+      channel.call(link.peer, endpoints, request, limit, (result) => {
+        limits.noteResult(link, request.kind, result, deps.clock.monotonic() - startedAt);
+        if (!settle(faultOf(result)) || !running) return;
+        membership.observe(link, result);
+        done(result);
+      });
+    });
 
   function* whileRunning(job: Work): Work {
     if (running) yield* job;
@@ -310,7 +310,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       joining,
       lacksRole: () => joinHold.reason() !== undefined,
     },
-    { heartbeat, handshakeTimeout },
+    { heartbeat, handshakeTimeout: (link) => limits.limitOf(link, 'handshake', handshakeTimeout) },
   );
 
   const visits = createVisits({ machine: deps, links, pairing, membership }, heartbeat);
@@ -719,9 +719,12 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const link = links.get(peer);
       if (link !== undefined) rest.wake(link);
     },
-    heardInTunnel(peer, agoMs) {
+    heardInTunnel(peer, agoMs, rttMs = 0) {
       const link = links.get(peer);
-      if (link !== undefined) membership.heardInTunnel(link, agoMs);
+      if (link === undefined) return;
+      membership.heardInTunnel(link, agoMs);
+      limits.noteRoundTrip(link, rttMs);
+      if (link.lastEndpoint !== undefined) deps.transport.noteRoundTrip?.(link.lastEndpoint, rttMs);
     },
     renewSessions() {
       for (const link of links.values()) link.renew = true;

@@ -105,7 +105,7 @@ const BUSY_PAUSE = 50;
 
 export function createMembership(
   deps: MembershipDeps,
-  options: { readonly heartbeat: number; readonly handshakeTimeout: number },
+  options: { readonly heartbeat: number; readonly handshakeTimeout: (link: Link) => number },
 ): Membership {
   const { machine, sessions, links, pairing, peerCount, record } = deps;
   const { clock, identity, random, report, views } = machine;
@@ -237,7 +237,7 @@ export function createMembership(
     noteEndpoint(link, endpoint);
     link.nextPingAt = now + jitter(heartbeat);
     // The initiator is about to use the session; a second handshake from this side would be one too many.
-    if (!initiator) link.nextTryAt = now + options.handshakeTimeout;
+    if (!initiator) link.nextTryAt = now + options.handshakeTimeout(link);
     // A full member that makes contact of its own is no other branch.
     if (first && !(isLimited(views, identity.peerId) && deps.hearsay.isUnrelated(link))) {
       link.recorded ??= 'contact';
@@ -267,7 +267,7 @@ export function createMembership(
     link.awaitedAt ??= clock.monotonic();
     deps.ways.attempt(link, (endpoints, settle) =>
       initiate(
-        { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout },
+        { endpoints, intent, expected: link.peer, timeoutMs: options.handshakeTimeout(link) },
         machine,
         (result) => {
           if (!settle(result.ok ? undefined : result.failure.reason)) return;
@@ -369,7 +369,7 @@ export function createMembership(
     hints.add(link, address);
     const endpoints = addressEndpoints(address);
     initiate(
-      { endpoints, intent: 'member', expected: link.peer, timeoutMs: options.handshakeTimeout },
+      { endpoints, intent: 'member', expected: link.peer, timeoutMs: options.handshakeTimeout(link) },
       machine,
       (result) => {
         const fault = result.ok ? undefined : result.failure.reason.text;

@@ -7,7 +7,14 @@ import type { PeerId } from '../../vocabulary/brand.ts';
 import type { DataEndpoint, DataPort } from '../../vocabulary/net/data-ports.ts';
 import type { ClosedPort } from '../contract.ts';
 import type { DataPortMessage, Reply, Request } from '../messages.ts';
-import { REACH_ANSWERING, REACH_LIMIT, REACH_POLL, retryUnreachable } from '../parameters.ts';
+import {
+  MAX_REACH_LIMIT,
+  REACH_ANSWERING,
+  REACH_LIMIT,
+  REACH_POLL,
+  REACH_ROUND_TRIPS,
+  retryUnreachable,
+} from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import { addressEndpoints, type Link } from './links.ts';
@@ -150,6 +157,8 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
     let deaf = false;
     /** The ports of an agent that has died look closed, too. */
     let isAlive = false;
+    /** The slowest answer to a question, ms. The tries of the ports wait in the same queue. */
+    let roundTrip = 0;
 
     const conclude = (): void => {
       if (!isAlive) return void due.set(link.peer, clock.monotonic() + retryUnreachable(options.heartbeat));
@@ -169,8 +178,11 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
       // Stopped meanwhile.
       if (testing.get(link.peer) !== attempt) return;
       const known = theirs !== undefined && theirs.closed !== null && theirs.heard && attempt.heard();
-      const over = clock.monotonic() - startedAt >= REACH_LIMIT;
-      if (over || ((known || deaf) && attempt.closed() !== undefined)) {
+      const askedAt = clock.monotonic();
+      const isOpen = known && theirs?.closed?.length === 0 && attempt.closed()?.length === 0;
+      const hasWaited = askedAt - startedAt >= Math.min(REACH_ROUND_TRIPS * roundTrip, MAX_REACH_LIMIT);
+      const over = askedAt - startedAt >= REACH_LIMIT;
+      if (isOpen || (hasWaited && (over || ((known || deaf) && attempt.closed() !== undefined)))) {
         finish();
         return;
       }
@@ -180,6 +192,7 @@ export function createReach(deps: ReachDeps, options: { readonly heartbeat: numb
       }
       call(link, { kind: 'reach', token }, (result) => {
         isAlive = result.ok;
+        if (result.ok) roundTrip = Math.max(roundTrip, clock.monotonic() - askedAt);
         if (result.ok && result.reply.kind === 'reached') theirs = result.reply;
         else deaf = theirs === undefined && result.ok;
         clock.after(REACH_POLL, ask);

@@ -66,6 +66,24 @@ const reason = (of: Node, peer: Node) => portsReason(of.running.observed(peer.pe
 const says = (t: Test, of: Node, peer: Node, text: string | null) =>
   t.equal(reason(of, peer), text === null ? null : `ports are closed: ${text}`);
 
+t.test('a port whose answer waits in a long queue is not called closed', async (t) => {
+  const { world, network, a, b } = hosts([true, true]);
+  world.path = { loss: 0, minDelay: 1_500, maxDelay: 1_600 };
+  network.close(a, b, KCP);
+  let told: string | null = null;
+  const { try: tryPorts } = a.dataPlane as DataPlane;
+  (a.dataPlane as DataPlane).try = (...what) => {
+    world.time.after(7_000, () => network.closed.clear());
+    return tryPorts(...what);
+  };
+  world.join(a, b);
+  world.until(() => {
+    told ??= reason(a, b);
+    return false;
+  }, 20_000);
+  t.same([told, network.tries > 0], [null, true]);
+});
+
 t.test('all is open: nothing is said, and nothing is left behind', async (t) => {
   const { world, network, a, b } = hosts([true, true]);
   const before = world.time.now;

@@ -152,3 +152,24 @@ t.test('the next request waits neither for a dead uplink nor for its pooled conn
   t.equal(dialed.at(-1), 'wan1.test', 'the old connections are closed');
   t.match(await post('wan1', 'wan0'), { endpoint: 'http://wan1.test' }, 'an answer restores the order');
 });
+
+t.test('a new connection gets the round trip of a slow endpoint, until it is fast again', async (t) => {
+  const seen: unknown[] = [];
+  const transport = createHttpTransport({
+    connect(target, callback) {
+      seen.push(Reflect.get(target, 'roundTripMs'));
+      callback(Object.assign(new Error(), { code: 'EHOSTUNREACH' }), null);
+    },
+  });
+  t.teardown(() => transport.close());
+  const request = { path: '/', contentType: 'text/plain', body: Buffer.from('x'), timeoutMs: 2_000 };
+  const post = (endpoint: string) =>
+    new Promise((resolve) => transport.post({ ...request, endpoints: [endpoint] }, resolve));
+  const [slow, other] = ['https://[2001:db8::1]:8080', 'https://other.test:8080'];
+  transport.noteRoundTrip?.(slow, 5_600);
+  await post(slow);
+  await post(other);
+  transport.noteRoundTrip?.(slow, 600);
+  await post(slow);
+  t.same(seen, [5_600, undefined, undefined]);
+});
