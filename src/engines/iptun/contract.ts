@@ -60,7 +60,7 @@ export interface TunnelKeySource {
   /** Keys of the current session for an epoch, 0 to 2^32 - 1. */
   tunnelKeys(peerId: string, epoch: number): TunnelKeys | undefined;
   /** Called when `current` has a new answer. */
-  onCurrent(listener: () => void): () => void;
+  onCurrent(listener: (peerId: string) => void): () => void;
   /** Called when a session ends: its keys must die within a second. */
   onRetired(listener: (sessionId: string) => void): () => void;
 }

@@ -11,6 +11,7 @@ import type {
   TunnelPeer,
   TunnelPolicy,
 } from './contract.ts';
+import { Deadlines } from './deadlines.ts';
 import { closeDevice, isIntact, openDevice, setUpDevice } from './device.ts';
 import { defaultAead, Keyring } from './keyring.ts';
 import { PeerPaths } from './peer-paths.ts';
@@ -20,7 +21,7 @@ import { TARGETS } from './prober.ts';
 import { AEGIS_128L, COMMON_POLICY, commonPolicy, encodePolicy, encodeSnapshot } from './snapshot.ts';
 import { fitOf, openTunnelSocket, pathMtu } from './socket.ts';
 import type { Probe } from './steering.ts';
-import { createTicker } from './ticker.ts';
+import { createTicker, LONGEST_REST_MS } from './ticker.ts';
 import { FILLER, type PeerTotals, type Reading, updated } from './totals.ts';
 
 export interface TunnelOptions {
@@ -58,6 +59,8 @@ const REKEY_AFTER_DATAGRAMS = 2 ** 28;
 
 const FILLER_BYTES = 8;
 
+const NOW = Number.NEGATIVE_INFINITY;
+
 /** The IP tunnel. One instance a process: another one under the same sessions would use counters again. */
 export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): TunnelEngine {
   const { addon, clock, keys, logger, rt } = deps;
@@ -84,6 +87,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let refused = { foreign: 0, unknown: 0, forged: 0 };
   /** By number. A peer that nothing has happened to keeps its object, by which that is seen. */
   const counted = new Map<number, PeerTotals>();
+  /** When each peer needs its next look, by its id. An event or a changed count makes that now. */
+  const deadlines = new Deadlines<string>();
   /** The threads lack a change, so the next tick publishes again. */
   let behind = false;
   let bell = -1;
@@ -174,7 +179,10 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (reading === null) return;
     const { peers, ...socketTotals } = reading;
     refused = socketTotals;
-    for (const peer of peers) counted.set(peer.id, updated(counted.get(peer.id), peer));
+    for (const peer of peers) {
+      counted.set(peer.id, updated(counted.get(peer.id), peer));
+      deadlines.add(ids[peer.id] ?? '', NOW);
+    }
   }
 
   function takeUsage(): UsageRow[] {
@@ -209,8 +217,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (states.size > 0) read();
     let dirty = false;
     const due: [peer: number, probes: readonly Probe[]][] = [];
-    for (const [peerId, state] of states) {
-      if (look(state, counted.get(state.number), now, refused.unknown > unknownBefore)) dirty = true;
+    // Any silent peer may have sent a datagram under an unknown key.
+    const unknownCame = refused.unknown > unknownBefore;
+    if (unknownCame) wakeAll();
+    const visited = deadlines.take(now).flatMap((peerId) => states.get(peerId) ?? []);
+    for (const state of visited) {
+      const { peerId } = state;
+      if (look(state, counted.get(state.number), now, unknownCame)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
         states.delete(peerId);
         counted.delete(state.number);
@@ -241,7 +254,9 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     for (const [peer, probes] of due)
       for (const { path, size, ticket, target } of probes)
         addon.tunnelProbe(slot, peer, path, size, ticket, TARGETS.indexOf(target));
-    return behind ? now : Math.min(...[...states.values()].map(restsUntil));
+    for (const state of visited)
+      deadlines.add(state.peerId, Math.min(restsUntil(state), now + LONGEST_REST_MS));
+    return behind ? now : deadlines.next;
   }
 
   function publishOrSay(): void {
@@ -255,6 +270,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   const ticker = createTicker(clock, tick);
   function hurry(): void {
     if (life === 'running' && slot >= 0) ticker.hurry();
+  }
+  function wake(peerId: string): void {
+    deadlines.add(peerId, NOW);
+    hurry();
+  }
+  function wakeAll(): void {
+    for (const peerId of states.keys()) deadlines.add(peerId, NOW);
   }
 
   /** Follows the paths' MTU; true when the largest datagram has changed. */
@@ -367,7 +389,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   }
 
   const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
-    const result = turn.then(work).finally(hurry);
+    const result = turn.then(work).finally(wakeAll).finally(hurry);
     turn = result.catch(() => undefined);
     return result;
   };
@@ -377,12 +399,11 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       if (life !== 'new') throw new Error('a tunnel engine starts once: its keys would be used again');
       life = 'running';
       subscriptions = [
-        keys.onCurrent(hurry),
+        keys.onCurrent(wake),
         keys.onRetired((sessionId) => {
-          let ours = false;
-          for (const state of states.values()) if (state.keyring.retire(sessionId)) ours = true;
-          if (ours) publishOrSay();
-          hurry();
+          const owners = [...states.values()].filter(({ keyring }) => keyring.retire(sessionId));
+          if (owners.length > 0) publishOrSay();
+          for (const { peerId } of owners) wake(peerId);
         }),
       ];
     },
@@ -417,7 +438,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     },
     noteTraffic(peerId) {
       states.get(peerId)?.paths.noteTraffic();
-      hurry();
+      wake(peerId);
     },
 
     onDoubt(listener) {
@@ -436,7 +457,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         state?.config !== undefined &&
         state.paths.takesLink(clock.monotonic(), number, origin) &&
         addon.tunnelAttach(slot, state.number, number, fd, origin.isDialer ? 1 : 0) === 0;
-      if (isTaken) hurry();
+      if (isTaken) wake(peerId);
       else addon.close(fd);
     },
 

@@ -2,7 +2,7 @@
 import type { Clock } from '../../vocabulary/clock.ts';
 
 const STEP_MS = 100;
-const LONGEST_REST_MS = 10_000;
+export const LONGEST_REST_MS = 10_000;
 
 export interface Ticker {
   /** Something has happened, so the next step has a look. Starts the ticker. */

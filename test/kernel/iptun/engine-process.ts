@@ -67,7 +67,7 @@ const sessions = new Map<
 >();
 const newest = new Map<string, string>();
 let problems: unknown;
-let onCurrent = () => {};
+let onCurrent = (_peerId: string) => {};
 const listeners = new Set<(sessionId: string) => void>();
 let engine: TunnelEngine | undefined;
 let desired: DesiredTunnels | undefined;
@@ -165,7 +165,7 @@ async function answer(call: HostCall): Promise<unknown> {
       const keys = derivePairKeys(Buffer.from(call.secret, 'hex'), Buffer.alloc(32, 7));
       sessions.set(keys.sessionId, { peerId: call.peerId, side: call.side, keys });
       newest.set(call.peerId, keys.sessionId);
-      onCurrent();
+      onCurrent(call.peerId);
       return keys.sessionId;
     }
     case 'retire': {
