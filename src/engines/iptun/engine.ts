@@ -15,7 +15,7 @@ import { Deadlines } from './deadlines.ts';
 import { closeDevice, isIntact, openDevice, setUpDevice } from './device.ts';
 import { defaultAead, Keyring } from './keyring.ts';
 import { PeerPaths } from './peer-paths.ts';
-import { look, newPeerState, type PeerState, restsUntil, steer } from './peer-state.ts';
+import { encodedOf, look, newPeerState, type PeerState, restsUntil, steer, wipeKeys } from './peer-state.ts';
 import { type PeerFacts, statsOf } from './peer-stats.ts';
 import { TARGETS } from './prober.ts';
 import { AEGIS_128L, COMMON_POLICY, commonPolicy, encodePolicy, encodeSnapshot } from './snapshot.ts';
@@ -149,19 +149,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (life !== 'running' || slot < 0) return;
     behind = true;
     const snapshot = encodeSnapshot(
-      [...states.values()].map((state) => ({
-        id: state.number,
-        tun: state.config === undefined ? undefined : state.device,
-        policy: state.number,
-        largestDatagram: state.fit.largestDatagram,
-        paths: state.paths.snapshot(),
-        send: state.keyring.send,
-        receive: state.keyring.receive,
-        limits: (state.config?.limits ?? []).map(({ serviceId, bitsPerSecond }) => ({
-          service: serviceNumber(serviceId),
-          bitsPerSecond,
-        })),
-      })),
+      [...states.values()].map((state) => encodedOf(state, serviceNumber)),
       [...states.values()]
         .flatMap(({ config }) => config?.treatments ?? [])
         .map((one) => ({ ...one, service: serviceNumber(one.serviceId) })),
@@ -225,6 +213,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       const { peerId } = state;
       if (look(state, counted.get(state.number), now, unknownCame)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
+        wipeKeys(state);
         states.delete(peerId);
         counted.delete(state.number);
         dirty = true;
@@ -421,7 +410,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
           addon.close(socket);
         }
         for (const state of states.values()) {
-          state.keyring.wipe();
+          wipeKeys(state);
           await release(state);
         }
         states.clear();

@@ -60,6 +60,8 @@ const aegisKeyOf = (key: Uint8Array): Uint8Array => expand(key, 'arctic v1 tunne
 
 /** The keys of one peer. */
 export class Keyring {
+  /** Grows whenever `send` or `receive` changes. */
+  version = 0;
   readonly #peerId: string;
   readonly #options: KeyringOptions;
   readonly #source: Pick<TunnelKeySource, 'current' | 'tunnelKeys'>;
@@ -142,6 +144,7 @@ export class Keyring {
     const switched = this.#chooseSession(now, current);
     const renewed = this.#chooseEpoch(now, current, carried.sent);
     changed = changed || switched || renewed;
+    if (changed) this.version += 1;
     this.#seen = { carried, current };
     this.#goodUntil = changed ? now : this.#nextChange(now, current);
     return { changed, switched };
@@ -162,6 +165,7 @@ export class Keyring {
     const session = this.#sessions.get(sessionId);
     if (session === undefined) return false;
     this.#sessions.delete(sessionId);
+    this.version += 1;
     this.#seen = undefined;
     for (const epoch of [...session.receive.keys()]) drop(session, epoch);
     if (this.#sendingSession === session) {

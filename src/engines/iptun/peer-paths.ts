@@ -36,6 +36,8 @@ const addressOf = (path: PathState): Address | undefined => path.totals.endpoint
 const waits = (path: PathState): boolean => (path.config ? path.config.ip : path.endpoint.to) === undefined;
 
 export class PeerPaths {
+  /** Grows whenever `snapshot` changes. */
+  version = 0;
   readonly #mtuOf: (to: Address, mark: number | undefined) => number | undefined;
   /** All that the peer has had, since the threads keep their counts too. */
   readonly #all = new Map<number, PathState>();
@@ -99,6 +101,7 @@ export class PeerPaths {
   }
 
   configure({ endpoint, paths }: Pick<TunnelPeer, 'endpoint' | 'paths'>): void {
+    this.version += 1;
     const hadSeveral = this.#further.length > 0;
     const aim = (path: PathState, host = '', anew = false): void => {
       const { to, token } = path.endpoint;
@@ -198,6 +201,7 @@ export class PeerPaths {
         const shown = before.further[at];
         return shown?.takesBulk !== takesBulk || shown.bytesPerSecond !== bytesPerSecond;
       });
+    if (changed) this.version += 1;
     const links: Steered['links'][number][] = [];
     for (const path of peer.takesLinks ? this.#all.values() : []) {
       const { order, trials = [] } = this.#stepLink(now, path);

@@ -5,6 +5,7 @@ import type { HeldDevice } from './device.ts';
 import type { Carried, Keyring } from './keyring.ts';
 import type { PeerPaths, Steered } from './peer-paths.ts';
 import type { Role } from './peer-phase.ts';
+import { encodePeer } from './snapshot.ts';
 import { type Fit, UNKNOWN_FIT } from './socket.ts';
 import { type PeerTotals, sumOf } from './totals.ts';
 
@@ -33,6 +34,8 @@ export interface PeerState {
   phase: Phase;
   isOverLink: boolean;
   totals: PeerTotals | undefined;
+  /** Its part of the last snapshot, which holds keys, and the values that it was made from. */
+  encoded: { readonly bytes: Buffer; readonly inputs: readonly unknown[] } | undefined;
 }
 
 export const newPeerState = (
@@ -49,7 +52,37 @@ export const newPeerState = (
   phase: 'probing',
   isOverLink: false,
   totals: undefined,
+  encoded: undefined,
 });
+
+/** The peer's part of a snapshot. Each peer changes its key every two minutes, so a hub encodes only the one that has changed. */
+export function encodedOf(state: PeerState, serviceNumber: (serviceId: string) => number): Buffer {
+  const { number, config, device, fit, keyring, paths, encoded } = state;
+  const inputs = [config, device, fit, keyring.version, paths.version];
+  if (encoded?.inputs.every((one, at) => one === inputs[at])) return encoded.bytes;
+  const bytes = encodePeer({
+    id: number,
+    tun: config === undefined ? undefined : device,
+    policy: number,
+    largestDatagram: fit.largestDatagram,
+    paths: paths.snapshot(),
+    send: keyring.send,
+    receive: keyring.receive,
+    limits: (config?.limits ?? []).map(({ serviceId, bitsPerSecond }) => ({
+      service: serviceNumber(serviceId),
+      bitsPerSecond,
+    })),
+  });
+  encoded?.bytes.fill(0);
+  state.encoded = { bytes, inputs };
+  return bytes;
+}
+
+export function wipeKeys(state: PeerState): void {
+  state.keyring.wipe();
+  state.encoded?.bytes.fill(0);
+  state.encoded = undefined;
+}
 
 /** Looks at keys and counters; true when the threads need a new snapshot. */
 export function look(

@@ -62,8 +62,12 @@ export interface SnapshotPeer {
 }
 
 class Writer {
-  #bytes = Buffer.alloc(4096);
+  #bytes: Buffer;
   #used = 0;
+
+  constructor(capacity = 4096) {
+    this.#bytes = Buffer.alloc(capacity);
+  }
 
   #room(length: number): number {
     const at = this.#used;
@@ -135,43 +139,48 @@ function encodePaths(out: Writer, { endpoint, calls, further }: SnapshotPaths): 
 }
 
 /** The result holds keys: the caller wipes it. */
+export function encodePeer(peer: SnapshotPeer): Buffer {
+  const out = new Writer(1024);
+  out.u32(peer.id);
+  out.u32(peer.tun?.fd ?? -1);
+  out.u32(peer.tun?.token ?? 0);
+  out.u32(peer.policy);
+  out.u16(peer.largestDatagram);
+  out.u16(peer.tun?.udpFrames === true ? 1 : 0);
+  for (const queue of peer.tun?.queues ?? []) out.u32(queue);
+  encodePaths(out, peer.paths);
+  out.u8(peer.send === undefined ? 0 : 1);
+  if (peer.send !== undefined) {
+    out.u32(peer.send.id);
+    out.u32(peer.send.index);
+    out.u8(peer.send.aead);
+    out.bytes(peer.send.key);
+    out.bytes(peer.send.aegis);
+  }
+  out.u32(peer.receive.length);
+  for (const key of peer.receive) {
+    out.u32(key.id);
+    out.u32(key.index);
+    out.bytes(key.aes);
+    out.bytes(key.chacha);
+    out.bytes(key.aegis);
+  }
+  out.u32(peer.limits.length);
+  for (const limit of peer.limits) {
+    out.u32(limit.service);
+    out.u64(limit.bitsPerSecond);
+  }
+  return out.done();
+}
+
+/** `peers`: results of `encodePeer`. The result holds keys too. */
 export function encodeSnapshot(
-  peers: readonly SnapshotPeer[],
+  peers: readonly Uint8Array[],
   treatments: readonly (Treatment & { readonly service: number })[] = [],
 ): Buffer {
-  const out = new Writer();
+  const out = new Writer(peers.reduce((sum, { length }) => sum + length, 4 + 6 * treatments.length));
   out.u32(peers.length);
-  for (const peer of peers) {
-    out.u32(peer.id);
-    out.u32(peer.tun?.fd ?? -1);
-    out.u32(peer.tun?.token ?? 0);
-    out.u32(peer.policy);
-    out.u16(peer.largestDatagram);
-    out.u16(peer.tun?.udpFrames === true ? 1 : 0);
-    for (const queue of peer.tun?.queues ?? []) out.u32(queue);
-    encodePaths(out, peer.paths);
-    out.u8(peer.send === undefined ? 0 : 1);
-    if (peer.send !== undefined) {
-      out.u32(peer.send.id);
-      out.u32(peer.send.index);
-      out.u8(peer.send.aead);
-      out.bytes(peer.send.key);
-      out.bytes(peer.send.aegis);
-    }
-    out.u32(peer.receive.length);
-    for (const key of peer.receive) {
-      out.u32(key.id);
-      out.u32(key.index);
-      out.bytes(key.aes);
-      out.bytes(key.chacha);
-      out.bytes(key.aegis);
-    }
-    out.u32(peer.limits.length);
-    for (const limit of peer.limits) {
-      out.u32(limit.service);
-      out.u64(limit.bitsPerSecond);
-    }
-  }
+  for (const peer of peers) out.bytes(peer);
   for (const { service, trafficClass, avoidsStandby } of treatments) {
     out.u32(service);
     out.u8(CLASS_NUMBER[trafficClass ?? 'normal']);

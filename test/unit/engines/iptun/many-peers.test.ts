@@ -1,12 +1,14 @@
 /** The work of a hub's tunnel engine follows what has changed, and not the number of its peers. The add-on answers every probe. */
 import t, { type Test } from 'tap';
 import { createTunnelEngine } from '../../../../src/engines/iptun/engine.ts';
+import { indexOf } from '../../../../src/engines/iptun/keyring.ts';
 import { ECHO, NO_TOTALS } from '../../../../src/engines/iptun/totals.ts';
 import { loadAddon, type NativeAddon } from '../../../../src/native/addon.ts';
 import { VirtualClock } from '../../reconcilers/virtual-clock.ts';
 
 const PEERS = Array.from({ length: 40 }, (_, at) => `peer${at}`);
 const NO_ROUTES = { fallback: null, classes: [] };
+const keyOf = (...parts: unknown[]) => Buffer.from(parts.join().padEnd(32));
 
 async function startHub(t: Test) {
   const work = { looks: new Map<string, number>(), encodings: [] as string[], snapshot: Buffer.alloc(0) };
@@ -42,7 +44,6 @@ async function startHub(t: Test) {
   const idle = Object.getOwnPropertyNames(loadAddon()).map((name) => [name, () => 0]);
   const nothing = async (): Promise<void> => {};
   const sessionOf = (peerId: string) => ({ sessionId: `${peerId}/${sessions.get(peerId)}` });
-  const keyOf = (...parts: unknown[]) => Buffer.from(parts.join().padEnd(32));
   const follow = (name: 'current' | 'retired') => (listener: (id: string) => void) => {
     listeners[name] = listener;
     return nothing;
@@ -99,4 +100,21 @@ t.test('a busy peer causes no look at the idle ones', async (t) => {
   const [busy = 0, ...others] = PEERS.map((peerId) => work.looks.get(peerId) ?? 0);
   t.ok(busy >= 200, `${busy} questions about the session of the busy peer`);
   t.ok(Math.min(...others) > 0 && Math.max(...others) <= 20, `${Math.max(...others)} about another`);
+});
+
+t.test('a new session encodes its peer alone, and the threads still get the keys of all', async (t) => {
+  const { clock, work, sessions, listeners } = await startHub(t);
+  const sendsUnder = (sessionId: string): boolean =>
+    work.snapshot.includes(Buffer.from(Uint32Array.of(indexOf(keyOf(sessionId, 0, 's'))).buffer));
+  const opens = (sessionId: string): boolean =>
+    work.snapshot.includes(Buffer.from(Uint32Array.of(indexOf(keyOf(sessionId, 0, 'r'))).buffer));
+  sessions.set('peer7', 2);
+  listeners.current('peer7');
+  await clock.advance(200);
+  t.same([opens('peer7/1'), opens('peer7/2'), sendsUnder('peer7/1')], [true, true, true]);
+  await clock.advance(5_000);
+  listeners.retired('peer7/1');
+  t.same([opens('peer7/1'), sendsUnder('peer7/1')], [false, false]);
+  t.ok(PEERS.every((peerId) => sendsUnder(`${peerId}/${sessions.get(peerId)}`)));
+  t.same(new Set(work.encodings), new Set(['peer7']));
 });

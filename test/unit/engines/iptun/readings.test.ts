@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { statsOf } from '../../../../src/engines/iptun/peer-stats.ts';
-import { encodeSnapshot } from '../../../../src/engines/iptun/snapshot.ts';
+import { encodePeer, encodeSnapshot } from '../../../../src/engines/iptun/snapshot.ts';
 import { NO_TOTALS, type Reading, updated } from '../../../../src/engines/iptun/totals.ts';
 import { loadAddon, READABLE } from '../../../../src/native/addon.ts';
 import { AF_INET, encodeSockaddr } from '../../../../src/native/sockaddr.ts';
@@ -23,7 +23,7 @@ t.test('the first reading names every counter, and later ones only the changes',
   const apply = (address: string, token: number) => {
     const paths = { endpoint: { to: { address, port: 9 }, token }, calls: 0, further: [] };
     const peer = { id: 7, policy: 7, largestDatagram: 1_472, paths, receive: [], limits: [] };
-    addon.tunnelApply(slot, encodeSnapshot([{ ...peer, tun: undefined, send: undefined }]));
+    addon.tunnelApply(slot, encodeSnapshot([encodePeer({ ...peer, tun: undefined, send: undefined })]));
     return (JSON.parse(addon.tunnelRead(slot)) as Reading).peers;
   };
   const [first = { id: 0 }] = apply('192.0.2.1', 1);
