@@ -43,8 +43,8 @@ function pair(seed: number) {
       line,
       traffic: { carried: { ...carried }, tcp: state.tcpPhase },
     }),
-    changed(_, choice) {
-      ({ transport } = choice);
+    changed(choices) {
+      for (const choice of choices.values()) ({ transport } = choice);
       changedAt = time.now;
       changes += 1;
     },

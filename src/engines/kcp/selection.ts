@@ -13,8 +13,8 @@ export interface SelectionDependencies {
   /** Those that a choice is needed for; one may come twice. */
   readonly peers: () => readonly string[];
   readonly evidence: (peerId: string) => Evidence;
-  /** Called after the transport or `avoidsUdp`, not just the reason, has changed. */
-  readonly changed: (peerId: string, choice: Choice) => void;
+  /** Called once after a review, with the peers whose transport or `avoidsUdp`, not just the reason, has changed. */
+  readonly changed: (choices: ReadonlyMap<string, Choice>) => void;
 }
 
 export interface Selection {
@@ -54,13 +54,15 @@ export function createSelection({ clock, peers, evidence, changed }: SelectionDe
   function review(): void {
     const wanted = new Set(peers());
     for (const peerId of choices.keys()) if (!wanted.has(peerId)) choices.delete(peerId);
+    const changes = new Map<string, Choice>();
     for (const peerId of wanted) {
       const last = choices.get(peerId);
       const choice = chooseTransport(evidence(peerId), last, clock.monotonic());
       choices.set(peerId, choice);
       if (choice.transport !== (last?.transport ?? 'tcp') || avoidsUdp(choice) !== avoidsUdp(last))
-        changed(peerId, choice);
+        changes.set(peerId, choice);
     }
+    if (changes.size > 0) changed(changes);
   }
 
   return {

@@ -135,11 +135,9 @@ export function createTproxyEngine(
       ...jointLine(counters(), peerId),
       traffic: trafficTo(peerId, config.entries, counters()),
     }),
-    changed(peerId, choice) {
-      logger.info(
-        { peer: peerId, transport: choice.transport, reason: choice.reason },
-        'the transport to a peer changed',
-      );
+    changed(choices) {
+      for (const [peer, { transport, reason }] of choices)
+        logger.info({ peer, transport, reason }, 'the transport to a peer changed');
       sendConfig(config);
     },
   });

@@ -106,7 +106,7 @@ t.test('a selection looks from time to time, and says only changes', async (t) =
     clock,
     peers: () => peers,
     evidence: () => ({ path: measured, line: {} }),
-    changed: (peer, choice) => said.push(`${peer} ${choice.transport}`),
+    changed: (choices) => said.push(...[...choices].map(([peer, { transport }]) => `${peer} ${transport}`)),
   });
   selection.start();
   clock.advance(10_000);
@@ -119,4 +119,15 @@ t.test('a selection looks from time to time, and says only changes', async (t) =
   selection.review();
   t.equal(selection.of('a'), undefined);
   selection.stop();
+});
+
+t.test('many peers that change in one review cause one new configuration', async (t) => {
+  const sizes: number[] = [];
+  createSelection({
+    clock: createVirtualClock(),
+    peers: () => Array.from({ length: 500 }, (_, at) => `peer${at}`),
+    evidence: () => ({ path: up(0), line: {} }),
+    changed: ({ size }) => sizes.push(size),
+  }).review();
+  t.strictSame(sizes, [500]);
 });
