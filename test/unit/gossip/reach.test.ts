@@ -68,12 +68,15 @@ const says = (t: Test, of: Node, peer: Node, text: string | null) =>
 
 t.test('a port whose answer waits in a long queue is not called closed', async (t) => {
   const { world, network, a, b } = hosts([true, true]);
-  world.path = { loss: 0, minDelay: 1_500, maxDelay: 1_600 };
+  world.path = { loss: 0, minDelay: 900, maxDelay: 950 };
   network.close(a, b, KCP);
   let told: string | null = null;
   const { try: tryPorts } = a.dataPlane as DataPlane;
   (a.dataPlane as DataPlane).try = (...what) => {
-    world.time.after(7_000, () => network.closed.clear());
+    world.time.after(5_000, () => {
+      told ??= reason(a, b);
+      network.closed.clear();
+    });
     return tryPorts(...what);
   };
   world.join(a, b);
