@@ -26,11 +26,11 @@ import { SiteCredentials } from './folds/site-credentials.ts';
 import { Sites } from './folds/sites.ts';
 import type { Stamp } from './folds/stamp.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
-import { type Connections, NO_CONNECTIONS } from './sites/connections.ts';
+import { NO_CONNECTIONS } from './sites/connections.ts';
 import { sitesView } from './sites/view.ts';
 import { withConnections } from './sites/with-connections.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshots/snapshot-codec.ts';
-import type { PeerView, RolesView, SitesView, StoredServices, Views } from './views.ts';
+import type { Connections, PeerView, RolesView, SitesView, StoredServices, Views } from './views.ts';
 
 export { VIEW_NAMES, type ViewName };
 

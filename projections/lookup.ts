@@ -80,7 +80,7 @@ export function* lookUpRoute(
   const destinations = around(traffic.destination);
   const sources = around(traffic.source ?? ((family === 'ipv4' ? '0.0.0.0/0' : '::/0') as Cidr));
   const coverage = coverageOf(networks);
-  const declared = declaredAt(views.peers.list(), host);
+  const declared = declaredAt(views.peers.list(), host, views.sites());
   const former = blockOf(views, host, traffic.destination);
   const refusing = new Set(relevantServices(views, host).refusing.map(({ id }) => id));
   /** By prefixes: of plain routes with the same ones the kernel holds only the first. Narrowed routes by key. */

@@ -21,7 +21,6 @@ import type { ServiceSettings } from '../src/vocabulary/service-settings.ts';
 import type { AddedSiteSettings } from '../src/vocabulary/site-settings.ts';
 import type { BranchReach } from '../src/vocabulary/sites.ts';
 import type { Refusals } from './folds/roles.ts';
-import type { Connections } from './sites/connections.ts';
 
 /**
  * The read side: what the cluster is believed to be, as folded from the log. Rows are immutable; a change makes a new row.
@@ -90,6 +89,37 @@ export interface ConnectionRecord {
   readonly updated_at?: string;
   /** Only if an event has created a service with this ID. */
   readonly created_hlc?: Hlc;
+}
+
+/** One gateway sends to one other site. */
+export interface Connection {
+  readonly entry: PeerId;
+  readonly from: SiteId;
+  readonly to: SiteId;
+  /** The sites whose networks it takes: `to`, or all if that is the hub. */
+  readonly dest_site_id: string;
+  /** Neither end is the hub. */
+  readonly is_direct: boolean;
+  /** The next hops while `to` cannot be reached, in order of preference. */
+  readonly via: readonly SiteId[];
+}
+
+export interface Connected extends Connection {
+  readonly service: ServiceView;
+  /** Its route to the far side, or the narrower ones that an operator chose before 2.0. */
+  readonly routes: readonly RouteView[];
+}
+
+export interface Derived extends Connected {
+  /** The rows stay the same objects while these two do. */
+  readonly terms: string;
+  readonly record: ConnectionRecord | undefined;
+}
+
+/** Immutable. */
+export interface Connections {
+  readonly byId: ReadonlyMap<ServiceId, Derived>;
+  readonly routes: ReadonlyMap<RouteKey, RouteView>;
 }
 
 /** The services and routes as events have written them. */

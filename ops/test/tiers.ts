@@ -49,6 +49,7 @@ const SLOW = [
   'kernel/reconcilers/killed',
   'kernel/reconcilers/narrowed-routes',
   'kernel/reconcilers/neighbours',
+  'kernel/reconcilers/site-table',
   'kernel/reconcilers/uplinks',
   'kernel/rules/access',
   'kernel/rules/shortcuts',

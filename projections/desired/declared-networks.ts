@@ -2,7 +2,8 @@
 import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
-import type { PeerView } from '../views.ts';
+import { isRankedBySites } from '../sites/table.ts';
+import type { PeerView, SitesView } from '../views.ts';
 import { type Ends, namedExits } from './relevant.ts';
 
 export interface Declared {
@@ -10,6 +11,8 @@ export interface Declared {
   readonly own: readonly string[];
   /** Those of all other sites. */
   readonly others: readonly string[];
+  /** Those of `others` that no row of the table of sites puts before the entry's own. Absent: all. */
+  readonly unranked?: readonly string[] | undefined;
 }
 
 /** The facts of a route's service. */
@@ -24,11 +27,12 @@ export const UNDECLARED: Declared = { own: [], others: [] };
 type Owner = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks'>;
 
 /** A site keeps its networks without a gateway. Any other peer loses them when it leaves. */
-export function declaredAt(peers: readonly Owner[], entry: PeerId): Declared {
+export function declaredAt(peers: readonly Owner[], entry: PeerId, sites: SitesView | undefined): Declared {
   const self = peers.find(({ id }) => id === entry);
   const isOther = ({ id, membership, site_id }: Owner): boolean =>
     site_id === undefined ? membership === 'member' && id !== entry : site_id !== self?.site_id;
   let others: readonly string[] | undefined;
+  let unranked: typeof others;
   return {
     own: self?.client_networks ?? [],
     // A preview asks for every entry of the cluster, and few of them need this.
@@ -36,13 +40,20 @@ export function declaredAt(peers: readonly Owner[], entry: PeerId): Declared {
       others ??= peers.filter(isOther).flatMap(({ client_networks = [] }) => client_networks);
       return others;
     },
+    get unranked() {
+      if (sites === undefined || !isRankedBySites(sites, entry)) return undefined;
+      unranked ??= peers
+        .filter((one) => one.site_id === undefined && isOther(one))
+        .flatMap(({ client_networks = [] }) => client_networks);
+      return unranked;
+    },
   };
 }
 
 /** By each wider prefix. */
 const indexes = new WeakMap<Declared, ReadonlyMap<string, readonly { readonly cidr: string }[]>>();
 
-/** The entry's networks that are a smaller part of a destination. One that contains another site says nothing about its own. */
+/** The entry's networks that are a smaller part of a destination. One that contains an unranked network says nothing about its own. */
 export function declaredWithin(declared: Declared, destination: string): readonly string[] {
   const index =
     indexes.get(declared) ??
@@ -52,7 +63,9 @@ export function declaredWithin(declared: Declared, destination: string): readonl
     );
   indexes.set(declared, index);
   const within = index.get(destination)?.map(({ cidr }) => cidr) ?? [];
-  return within.filter((cidr) => !declared.others.some((other) => isWithin(other, cidr)));
+  return within.filter(
+    (cidr) => !(declared.unranked ?? declared.others).some((other) => isWithin(other, cidr)),
+  );
 }
 
 export const termsOf = (service: Ends, declared: Declared): Terms => ({

@@ -5,8 +5,7 @@
 import type { Cidr, PeerId, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
-import { isRankedBySites } from '../sites/matches.ts';
-import { tableOf } from '../sites/table.ts';
+import { isRankedBySites, tableOf } from '../sites/table.ts';
 import type { RouteView, SitesView } from '../views.ts';
 import type { RouteTable, SortedClass, TableRoute } from './contract.ts';
 import { classKey, compareRouteClasses } from './firewall.ts';

@@ -23,6 +23,7 @@ import { shares } from '../access/entry.ts';
 import { isDeliveredAtHub } from '../desired/hub-action.ts';
 import { coverageOf, type LocalNetwork } from '../desired/local-networks.ts';
 import { changedBoxes, underRules } from './access.ts';
+import { type SiteTally, tallySites } from './between-sites.ts';
 import { type Box, contains, flowsOf, intersection } from './box.ts';
 import { kindOf } from './fate.ts';
 import { focused } from './focus.ts';
@@ -107,6 +108,7 @@ class Search {
   /** The hosts whose networks were needed, those with changes first. */
   readonly hosts = new Map<string, Host>();
   readonly entries: ReadonlyMap<string, Named>;
+  readonly tally: SiteTally;
   /** The services by their first exit. */
   readonly #feeders: Pair<ReadonlyMap<string | undefined, readonly RoutedService[]>>;
   readonly #services: Pair<ReadonlyMap<string, readonly RoutedService[]>>;
@@ -126,6 +128,7 @@ class Search {
     this.#feeders = [byExit(before), byExit(after)];
     this.#services = [byEntry(before), byEntry(after)];
     this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));
+    this.tally = tallySites(new Map([...before, ...after].map(({ entry, site }) => [entry.id, site])));
     this.#networks = networks;
     this.#limits = limits;
     this.#observe = observe;
@@ -231,6 +234,7 @@ class Search {
     const kind = kindOf(before, after);
     if (kind === undefined) return;
     this.#observe?.({ kind, region, rules });
+    this.tally.note(kind, entry, [before, after]);
     if (this.counts[kind]++ >= this.#limits.changes) return;
     const { box, holes } = region;
     const first = holes.items.slice(0, this.#limits.exceptions).map((hole) => intersection(hole, box));
@@ -274,6 +278,7 @@ export function* effectOf(
     changes: search.changes
       .sort((a, b) => EFFECT_KINDS.indexOf(a.kind) - EFFECT_KINDS.indexOf(b.kind))
       .slice(0, limits.changes),
+    between_sites: search.tally.result(),
     unknown_networks: [...search.hosts.keys()].flatMap((id) =>
       networks.has(id) ? [] : (search.entries.get(id) ?? []),
     ),

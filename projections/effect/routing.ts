@@ -5,6 +5,7 @@ import { operatorsRoutes } from '../access/policy.ts';
 import { type Declared, declaredAt, UNDECLARED } from '../desired/declared-networks.ts';
 import { type Ends, exitsOf, isCarried, isHeld, type Members, namedExits } from '../desired/relevant.ts';
 import { matchesAmong } from '../sites/matches.ts';
+import { tableOf } from '../sites/table.ts';
 import type { PeerView, RouteView, Views } from '../views.ts';
 import { accessAt, type EntryAccess, type NumberedRule } from './access.ts';
 
@@ -14,6 +15,8 @@ export type RoutedRoute = Omit<RouteView, 'id' | 'service_id' | 'created_at' | '
 
 export interface RoutedService extends Omit<Hop, 'route'> {
   readonly entry: Named;
+  /** The name of the entry's site. */
+  readonly site?: string | undefined;
   /** Also those that are no members. */
   readonly namedExits: readonly string[];
   readonly declared: Declared;
@@ -61,7 +64,7 @@ export function routingOf(state: RoutingState): Routing {
   const peers = state.peers.list();
   const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
   const [sites, rules] = [state.sites?.(), state.accessRules?.()];
-  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry)]));
+  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry, sites)]));
   const routes = () =>
     state.services
       .list()
@@ -73,6 +76,7 @@ export function routingOf(state: RoutingState): Routing {
     return {
       service: { id: service.id, name: service.name },
       entry: named(service.source_peer_id),
+      site: sites && tableOf(sites).siteOf(service.source_peer_id)?.name,
       exits: exitsOf(state, service).map(named),
       namedExits: namedExits(service),
       declared: declared.get(service.source_peer_id) ?? UNDECLARED,

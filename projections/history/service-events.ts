@@ -3,6 +3,7 @@
  * sets its ends, yet the history asks the same questions about it as about any service. An implied event has the envelope of its
  * cause, so a fold that has the cause takes it for a duplicate.
  */
+
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
@@ -11,7 +12,8 @@ import { fullChoice } from '../../src/vocabulary/net/route-choice.ts';
 import { RELEASED_FIELDS } from '../../src/vocabulary/service-settings.ts';
 import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
 import { Fold } from '../fold.ts';
-import { type Connections, NO_CONNECTIONS } from '../sites/connections.ts';
+import { NO_CONNECTIONS } from '../sites/connections.ts';
+import type { Connections } from '../views.ts';
 
 export type ServiceLog = Pick<LogReader, 'pages' | 'claims'>;
 

@@ -9,8 +9,18 @@ import { addedValues, failureActionOf } from '../../src/vocabulary/service-setti
 import { sitesOfRoute } from '../../src/vocabulary/sites.ts';
 import { freeName } from '../../src/vocabulary/text/free-name.ts';
 import { formatHlc, timeText } from '../../src/vocabulary/time/hlc.ts';
-import type { ConnectionRecord, PeerView, RouteView, ServiceView, SitesView } from '../views.ts';
-import { type Connection, connectionKey, connectionsAmong, endsOfSites, relaysOf } from './table.ts';
+import type {
+  Connected,
+  Connection,
+  ConnectionRecord,
+  Connections,
+  Derived,
+  PeerView,
+  RouteView,
+  ServiceView,
+  SitesView,
+} from '../views.ts';
+import { connectionKey, connectionsAmong, endsOfSites, relaysOf } from './table.ts';
 
 export const CONNECTION_SETTINGS = {
   transport_type: 'auto',
@@ -26,24 +36,6 @@ const MAX_NAME_PART = 31;
 
 export const connectionName = (gateway = '', site = ''): string =>
   [gateway, site].map((part) => [...part].slice(0, MAX_NAME_PART).join('')).join('-');
-
-export interface Connected extends Connection {
-  readonly service: ServiceView;
-  /** Its route to the far side, or the narrower ones that an operator chose before 2.0. */
-  readonly routes: readonly RouteView[];
-}
-
-interface Derived extends Connected {
-  /** The rows stay the same objects while these two do. */
-  readonly terms: string;
-  readonly record: ConnectionRecord | undefined;
-}
-
-/** Immutable. */
-export interface Connections {
-  readonly byId: ReadonlyMap<ServiceId, Derived>;
-  readonly routes: ReadonlyMap<RouteKey, RouteView>;
-}
 
 export const NO_CONNECTIONS: Connections = { byId: new Map(), routes: new Map() };
 

@@ -10,7 +10,7 @@ import type { Prefixes } from '../desired/contract.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import type { PeerView, RouteView, SitesView, Views } from '../views.ts';
 import { exceptedNetworks, isForInternet } from './stored-exceptions.ts';
-import { networksReached, tableOf } from './table.ts';
+import { isConnected, isRankedBySites, networksReached, tableOf } from './table.ts';
 
 type Route = Prefixes & RouteSites & AnyChoice;
 
@@ -25,15 +25,8 @@ type State = Partial<Pick<Views, 'sites'>> & {
 export const exceptsSites = (version: string | undefined): boolean =>
   version === undefined || !isOlder(version, '1.11.0');
 
-const isConnected = (sites: SitesView, entry: PeerId | undefined): boolean =>
-  sites.layout !== undefined && tableOf(sites).siteOf(entry) !== undefined;
-
 const sparesSites = ({ peers }: State, sites: SitesView, entry: PeerId | undefined): boolean =>
   !sites.hasTable && isConnected(sites, entry) && exceptsSites(entry && peers?.get(entry)?.agent_version);
-
-/** Whether the table of sites ranks the routes of this entry (desired/precedence.ts). */
-export const isRankedBySites = (sites: SitesView, entry: PeerId | undefined): boolean =>
-  sites.hasTable && isConnected(sites, entry);
 
 export const siteLengthOf = (sites: SitesView, entry: PeerId | undefined, { dest_cidr }: Prefixes) =>
   dest_cidr !== null && isRankedBySites(sites, entry) ? tableOf(sites).lengthAround(dest_cidr) : undefined;

@@ -3,9 +3,8 @@
  * traffic until `site.services_retired`, and past states have them. Pure.
  */
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
-import type { RouteView, ServiceView, Views } from '../views.ts';
-import type { Connected } from './connections.ts';
-import { type Connection, connectionIn, connectionKey, connectionsAmong, sendersTo } from './table.ts';
+import type { Connected, Connection, RouteView, ServiceView, Views } from '../views.ts';
+import { connectionIn, connectionKey, connectionsAmong, sendersTo } from './table.ts';
 
 /** Whether a service between the right gateways has the settings of a connection. */
 export const isAdoptable = ({

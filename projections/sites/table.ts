@@ -8,7 +8,7 @@ import type { Cidr, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import { addressHex, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { memoEach } from '../desired/memo.ts';
-import type { PeerView, SiteLayout, SitesView, SiteView } from '../views.ts';
+import type { Connection, PeerView, SiteLayout, SitesView, SiteView } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
 
 export interface SiteTable {
@@ -37,25 +37,19 @@ export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
   };
 });
 
+export const isConnected = (sites: SitesView, entry: PeerId | undefined): boolean =>
+  sites.layout !== undefined && tableOf(sites).siteOf(entry) !== undefined;
+
+/** Whether the table of sites ranks the routes of this entry (desired/precedence.ts). */
+export const isRankedBySites = (sites: SitesView, entry: PeerId | undefined): boolean =>
+  sites.hasTable && isConnected(sites, entry);
+
 /** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
 export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
   const table = tableOf(sites);
   const own = new Set(table.siteOf(entry)?.networks);
   const reached = named === ALL_SITES ? table.networks : (sites.get(named)?.networks ?? []);
   return reached.filter((cidr) => !own.has(cidr));
-}
-
-/** One gateway sends to one other site. */
-export interface Connection {
-  readonly entry: PeerId;
-  readonly from: SiteId;
-  readonly to: SiteId;
-  /** The sites whose networks it takes: `to`, or all if that is the hub. */
-  readonly dest_site_id: string;
-  /** Neither end is the hub. */
-  readonly is_direct: boolean;
-  /** The next hops while `to` cannot be reached, in order of preference. */
-  readonly via: readonly SiteId[];
 }
 
 export const connectionKey = ({ entry, from, to }: Pick<Connection, 'entry' | 'from' | 'to'>): string =>

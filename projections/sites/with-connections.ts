@@ -1,8 +1,8 @@
 /** Joins the stored services and routes with those that follow from the table of sites. The fold and the staged views both read through it. */
 import type { RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { memoLast } from '../desired/memo.ts';
-import type { ConnectionRecord, RouteView, ServiceView, Views } from '../views.ts';
-import { type Connections, deriveConnections, NO_CONNECTIONS } from './connections.ts';
+import type { ConnectionRecord, Connections, RouteView, ServiceView, Views } from '../views.ts';
+import { deriveConnections, NO_CONNECTIONS } from './connections.ts';
 
 interface Parts extends Pick<Views, 'stored' | 'sites' | 'peers'> {
   /** The same as `sites().hasTable`, without the cost of that view. */

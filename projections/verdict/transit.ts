@@ -134,7 +134,7 @@ export function* transitsOf(
 ): Work<readonly Transit[]> {
   const byEntry = Map.groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
   const coverage = coverageOf(local.networks);
-  const declared = declaredAt(views.peers.list(), local.id);
+  const declared = declaredAt(views.peers.list(), local.id, views.sites());
   const tables = new Map<string, Table>();
   /** Every branch sends the same regions to its hub. */
   const known = new Map<string, readonly Taken[]>();

@@ -52,10 +52,10 @@ const tproxyDigest = ({ entries, exits }: DesiredServices['tproxy']): string =>
 function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRoutes): () => Work<Routes> {
   const { localPeer } = projections;
   // Listed again only when a service of this host or a declared network changes.
-  const configuredFor = memoLast((_own: DesiredServices['firewall']) => ({
+  const configuredFor = memoLast((_own: DesiredServices['firewall'], _hasTable: boolean) => ({
     // A new array tells `covering` to read the declared networks again.
     services: [...projections.views.services.list()],
-    declared: declaredAt(projections.views.peers.list(), localPeer),
+    declared: declaredAt(projections.views.peers.list(), localPeer, projections.views.sites()),
   }));
   function* catchUp(): Work<Routes> {
     for (;;) {
@@ -63,7 +63,7 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
       const inputs = {
         captured,
         networks: networks.current(),
-        ...configuredFor(projections.desired('firewall')),
+        ...configuredFor(projections.desired('firewall'), projections.views.sites().hasTable),
       };
       const classes = covering.classesFor(inputs);
       if (classes !== undefined) return { classes, routes: exits };

@@ -68,12 +68,21 @@ export interface FateChange extends Flows {
   readonly usage?: RouteUsage | null;
 }
 
+/** All changes of one kind are of traffic between these sites. */
+export interface BetweenSites {
+  readonly kind: EffectKind;
+  readonly site_count: number;
+  /** The name of a site that is an end of each change. */
+  readonly common_site: string | null;
+}
+
 export interface Effect {
   /** False if the routes overlap in so many ways that the search was ended. */
   readonly complete: boolean;
   readonly counts: Readonly<Record<EffectKind, number>>;
   /** The first ones, gravest first. */
   readonly changes: readonly FateChange[];
+  readonly between_sites: readonly BetweenSites[];
   /** These hosts were taken to have no networks of their own. */
   readonly unknown_networks: readonly Named[];
 }

@@ -79,6 +79,10 @@ const following = (fold: () => Fold): Views => ({
   accessNumbers: () => fold().accessNumbers(),
   license: () => fold().license(),
   untrustedLicense: () => fold().untrustedLicense(),
+  connections: () => fold().connections(),
+  get stored() {
+    return fold().stored;
+  },
   get peers() {
     return fold().peers;
   },

@@ -8,8 +8,8 @@ import {
 import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
-import { type Connection, connectionsAmong, relaysOf } from '../../../projections/sites/table.ts';
-import type { SiteLayout, SitesView } from '../../../projections/views.ts';
+import { connectionsAmong, relaysOf } from '../../../projections/sites/table.ts';
+import type { Connection, SiteLayout, SitesView } from '../../../projections/views.ts';
 import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES } from '../../../src/vocabulary/sites.ts';

@@ -114,6 +114,19 @@ export const Effect = Type.Unsafe<EffectData>(
       changes: Type.Array(FateChange, {
         description: 'The first 200 changes, most severe first. Each flow appears in only one change.',
       }),
+      between_sites: Type.Array(
+        Type.Object(
+          {
+            kind: Type.Enum(EFFECT_KINDS),
+            site_count: Type.Integer({ minimum: 1 }),
+            common_site: Type.Union([Type.String(), Type.Null()], {
+              description: 'A site that is an end of each change.',
+            }),
+          },
+          strict,
+        ),
+        { description: 'The kinds of change that affect only traffic between sites.' },
+      ),
       unknown_networks: Type.Array(Named, {
         description: 'Hosts whose local networks are unknown. The analysis assumes that they have none.',
       }),

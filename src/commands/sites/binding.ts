@@ -2,8 +2,7 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { connectionName } from '../../../projections/sites/connections.ts';
-import type { Connection } from '../../../projections/sites/table.ts';
-import type { RouteView, ServiceView, Views } from '../../../projections/views.ts';
+import type { Connection, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 
 /**
  * @param views those that have the service under its present name

@@ -5,10 +5,9 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
-import type { Connected } from '../../../projections/sites/connections.ts';
 import { takesWholeSite } from '../../../projections/sites/stored-connections.ts';
 import { branchOf, connectionsAmong } from '../../../projections/sites/table.ts';
-import type { RouteView, ServiceView, Views } from '../../../projections/views.ts';
+import type { Connected, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import { newRouteKey } from '../../vocabulary/ids.ts';
 import { choiceOf } from '../../vocabulary/net/route-choice.ts';

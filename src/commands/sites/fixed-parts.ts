@@ -1,10 +1,9 @@
 /** The ends and the route of a connection follow from the table of sites, so the commands on services and routes refuse to change them. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { Connected } from '../../../projections/sites/connections.ts';
 import { connectionOf, takesWholeSite } from '../../../projections/sites/stored-connections.ts';
 import { branchOf } from '../../../projections/sites/table.ts';
-import type { RouteView, ServiceView, Views } from '../../../projections/views.ts';
+import type { Connected, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import { ALL_SITES } from '../../vocabulary/sites.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';

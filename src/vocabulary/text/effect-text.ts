@@ -1,5 +1,5 @@
 /** The words for an effect on traffic, in the command line and the console. */
-import type { Effect, EffectKind, Fate, FateChange, Flows, Hop } from '../effect.ts';
+import type { BetweenSites, Effect, EffectKind, Fate, FateChange, Flows, Hop } from '../effect.ts';
 import { BLOCKED_NAME } from '../sites.ts';
 import { denialText } from './access-text.ts';
 
@@ -84,11 +84,24 @@ function standbyLines(changes: readonly FateChange[]): readonly string[] {
   ];
 }
 
+function sitesText(between: BetweenSites | undefined): string {
+  if (between === undefined) return '';
+  const { common_site, site_count } = between;
+  return common_site === null || site_count <= 2
+    ? `, between ${site_count} sites`
+    : `, between ${common_site} and ${site_count - 1} other sites`;
+}
+
 /** The notes below the list: on standby uplinks, on the changes that are not shown, and on a search that was ended. */
-export function restLines({ counts, complete }: Effect, shown: readonly FateChange[]): readonly string[] {
+export function restLines(
+  { counts, complete, between_sites }: Effect,
+  shown: readonly FateChange[],
+): readonly string[] {
   const rest = Object.entries(EFFECT_WORDS).flatMap(([kind, word]) => {
     const more = counts[kind as EffectKind] - shown.filter((one) => one.kind === kind).length;
-    return more > 0 ? `${more} more: ${word}` : [];
+    return more > 0
+      ? `${more} more: ${word}${sitesText(between_sites.find((one) => one.kind === kind))}`
+      : [];
   });
   const ended = complete ? [] : ['The list is incomplete, because too many routes overlap.'];
   return [...rest, ...ended, ...standbyLines(shown)];

@@ -44,7 +44,7 @@ export async function createOffices(t: Pick<Test, 'teardown'>, count: number) {
       result: undefined,
       isAuthorized: true,
     }));
-  record([...ids.values()].map((entity) => ({ type: 'peer.updated', entity, data: { version: '1.11.0' } })));
+  record([...ids.values()].map((entity) => ({ type: 'peer.updated', entity, data: { version: '2.0.0' } })));
   for (const [at, name] of ['hq', 'dr', ...branches].entries())
     await call('POST', '/v1/sites', {
       name,

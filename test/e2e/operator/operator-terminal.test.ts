@@ -43,7 +43,10 @@ async function slowAgent(t: Test, delayMs: () => number): Promise<{ url: string;
       : request.method === 'GET'
         ? { peers: [peer], next_cursor: null }
         : request.url?.startsWith('/v1/dry-run/')
-          ? { count: 1, effect: { complete: true, counts: {}, changes: [], unknown_networks: [] } }
+          ? {
+              count: 1,
+              effect: { complete: true, counts: {}, changes: [], between_sites: [], unknown_networks: [] },
+            }
           : { deleted: peer.id, revoked_credentials: [], kept_credential: null };
     setTimeout(() => {
       answer.setHeader('content-type', 'application/json');

@@ -86,7 +86,7 @@ t.test('a derived row takes the event that caused it', async (t) => {
       ['10.0.50.0/24', ofHq],
     ],
   );
-  const { fields } = derived.find(({ label }) => label === 'exit of branch-1-hq');
+  const { fields } = derived.find(({ label }) => label === 'exit of paris-hq');
   t.match(fields, [{ field: 'kept_sources', event: { position: ofBranch } }]);
 });
 

@@ -1,4 +1,6 @@
 import t from 'tap';
+import { effectOf } from '../../../projections/effect/effect.ts';
+import { routingOf } from '../../../projections/effect/routing.ts';
 import { Fold } from '../../../projections/fold.ts';
 import { createDirectory } from '../../../projections/history/directory.ts';
 import { lifeOf } from '../../../projections/history/life.ts';
@@ -9,6 +11,7 @@ import { countServices } from '../../../projections/sites/stored-connections.ts'
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
 import { retirementEvents } from '../../../src/commands/sites/retirement.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
+import { restLines } from '../../../src/vocabulary/text/effect-text.ts';
 import { deriveOne } from '../projections/derived.ts';
 import { createOffices } from './offices.ts';
 import { createStoredSites } from './stored-sites.ts';
@@ -51,6 +54,17 @@ t.test('sites are connected without an event about a service, and the license co
   t.equal(countServices(views), 0);
   const other = Fold.decode(foldOf(log.read({}).toReversed()).encode());
   t.strictSame(other.services.list(), views.services.list(), 'in any order of arrival, and in a snapshot');
+});
+
+t.test('a further site costs as many events as the third, and its preview counts sites', async (t) => {
+  const { views, admit, join } = createOffices(t);
+  const add = (n) => join(admit(`shop-${n}`), `10.1.${n}.0/24`).length;
+  const counts = Array.from({ length: 11 }, (_, n) => add(n));
+  const before = routingOf(views);
+  t.strictSame(new Set([...counts, add(11)]).size, 1);
+  t.strictSame(restLines(atOnce(effectOf(before, routingOf(views), new Map())), []), [
+    '24 more: newly carried, between shop-11 and 12 other sites',
+  ]);
 });
 
 t.test('a connection cannot be deleted, narrowed or given other ends', async (t) => {

@@ -3,8 +3,9 @@ import type { ClusterState, RouteState, ServiceState } from '../../../cli/compos
 import { renderFile, specOf } from '../../../cli/compose/export.ts';
 import { readSpec } from '../../../cli/compose/load.ts';
 import { newestGroup, wantedPast } from '../../../cli/compose/past.ts';
-import { type Contact, type Plan, planChanges } from '../../../cli/compose/plan.ts';
+import type { Contact, Plan } from '../../../cli/compose/plan.ts';
 import { planData, renderPlan, summaryLine } from '../../../cli/compose/plan-text.ts';
+import { planChanges } from '../../../cli/compose/planner.ts';
 import { type ClusterSpec, routeKey } from '../../../cli/compose/spec.ts';
 import { type ChangeStep, type Step, stepsOf, transactionsOf } from '../../../cli/compose/steps.ts';
 import { Failure } from '../../../cli/failure.ts';

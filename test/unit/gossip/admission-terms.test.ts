@@ -107,6 +107,17 @@ for (const way of ['invitation', 'peers add'] as const) {
   });
 }
 
+t.test('a host of 1.11 cannot join sites that a table connects', async (t) => {
+  const { world, host, hq, ways } = cluster();
+  hq.append({ type: 'site.services_retired', entity: 'sites', data: {} });
+  world.time.advance(1_000);
+  for (const way of Object.values(ways)) {
+    const old = host();
+    t.match(way(old, {}), { message: /Run 'arctic agent upgrade' there/ });
+    t.equal(hq.views.peers.get(old.peerId), undefined);
+  }
+});
+
 t.test(
   'a member that replaces a limited peer becomes limited, and no replacement raises a role',
   async (t) => {

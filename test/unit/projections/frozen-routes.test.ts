@@ -16,7 +16,7 @@ const step = fc.record({
 });
 
 function answersOf(fold: Fold) {
-  const { routes } = fold;
+  const { routes } = fold.stored;
   const answers = NUMBERS.map((n) => {
     const [key, service] = [id('rte', n) as RouteKey, id('svc', n) as ServiceId];
     return [
