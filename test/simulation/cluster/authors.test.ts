@@ -87,7 +87,7 @@ t.test('a derived row takes the event that caused it', async (t) => {
     ],
   );
   const { fields } = derived.find(({ label }) => label === 'exit of paris-hq');
-  t.match(fields, [{ field: 'kept_sources', event: { position: ofBranch } }]);
+  t.match(fields, [{ field: 'name' }, { field: 'kept_sources', event: { position: ofBranch } }]);
 });
 
 t.test("the credential after a restore has a name, and a person decides on the old machine's", async (t) => {
