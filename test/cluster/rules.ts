@@ -48,6 +48,12 @@ function wrongUsage(life: Case, usage: Usage): string[] {
     serviceNamed(plan, service).entry === HUB && effects.some(({ name }) => name === `tampered ${HUB}`);
   const isRefusal = (key: string) =>
     refuses && HUB_ERROR_SOURCES.includes(key) && (clients[key] ?? 0) < MAX_REFUSAL_BYTES;
+  // behavior.md: a hub that sees the reply of a moved flow first takes its server for the client.
+  const passing =
+    plan.layout && effects.length > 0 && [HUB, plan.layout.standby].includes(site) ? plan.workloads : [];
+  const servers = passing.flatMap((one) =>
+    [one.services[0].entry, ...one.servers].includes(site) ? [] : one.to,
+  );
   // behavior.md: a killed agent loses its last measurements. Several exits share the traffic.
   const isWhole =
     !had('killed', 'disk full', 'clock off', 'clock far off') &&
@@ -55,7 +61,7 @@ function wrongUsage(life: Case, usage: Usage): string[] {
   const named = (one: Usage) => Object.values(one.clients).reduce((all, bytes) => all + bytes, 0);
   return [
     ...Object.keys(clients)
-      .filter((key) => ![...from, ...claimed].includes(key) && !isRefusal(key))
+      .filter((key) => ![...from, ...claimed, ...servers].includes(key) && !isRefusal(key))
       .map((key) => `bills ${key}`),
     ...(isWhole ? from.filter((key) => !(key in clients)).map((key) => `lacks the client ${key}`) : []),
     ...[sum((one) => one.bytes), sum(named)]

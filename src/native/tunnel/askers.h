@@ -1,10 +1,11 @@
 // Between two sites with services in both directions, each packet matches a route of its sender. The client of a conversation
 // then decides which service the packet belongs to. The client is the end that spoke first; an ICMP echo says so itself. For
 // flows that are older than this table, the agent reads that end from conntrack. Any thread may call this: a race can only change
-// who counts as the client.
+// who counts as the client. All peers share one table, because a flow may move between their tunnels.
 #pragma once
 
 #include <atomic>
+#include <vector>
 
 #include "flows.h"
 
@@ -12,6 +13,9 @@ namespace arctic::tunnel {
 
 class Askers {
  public:
+  // `slots` is a power of two. The default is all that the upper half of a key can address, and takes 1 MiB.
+  explicit Askers(size_t slots = 131072) : slots_(slots) {}
+
   // A packet's addresses, protocol and ports. Only UDP and TCP have ports here.
   struct Ends {
     const uint8_t* source;
@@ -54,7 +58,7 @@ class Askers {
       source = MixHash(source, Read32(ends.source + i));
       dest = MixHash(dest, Read32(ends.dest + i));
     }
-    return MixHash(source + dest, ends.protocol) >> 20 << 1 | (source < dest ? 1 : 0);
+    return MixHash(source + dest, ends.protocol) >> 19 << 1 | (source < dest ? 1 : 0);
   }
 
   // A slot has the low half of a request's key, and the time of its last use.
@@ -82,7 +86,7 @@ class Askers {
 
   // The slot of the conversation. A new conversation gets the longest idle slot, so short flows displace no running one.
   std::atomic<uint64_t>& SlotOf(uint64_t key, uint32_t now_s) {
-    std::atomic<uint64_t>* ways = &slots_[(key >> 32) * kWays % slots_.size()];
+    std::atomic<uint64_t>* ways = &slots_[(key >> 32) * kWays & (slots_.size() - 1)];
     size_t oldest = 0;
     uint32_t longest_s = 0;
     for (size_t way = 0; way < kWays; ++way) {
@@ -95,7 +99,7 @@ class Askers {
     return ways[oldest];
   }
 
-  std::array<std::atomic<uint64_t>, 8192> slots_{};
+  std::vector<std::atomic<uint64_t>> slots_;
   std::array<std::atomic<bool>, 256> fragments_{};
 };
 

@@ -133,9 +133,8 @@ int Loop::Apply(const uint8_t* bytes, size_t length) {
 }
 
 bool Loop::NoteRequest(uint32_t peer, const Askers::Ends& request) {
-  const auto found = builder_.known().find(peer);
-  if (found == builder_.known().end()) return false;
-  found->second.peer->askers.NoteRequest(request, static_cast<uint32_t>(time(nullptr)));
+  if (builder_.known().count(peer) == 0) return false;
+  builder_.askers().NoteRequest(request, static_cast<uint32_t>(time(nullptr)));
   return true;
 }
 

@@ -210,6 +210,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     }
     if (!in.ok() || !sound) return -EINVAL;
     entry.peer = now.peer;
+    entry.askers = askers_;
     entry.tun = now.tun;
     entry.limits = now.limits;
     made->peers.push_back(std::move(entry));

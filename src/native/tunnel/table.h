@@ -113,7 +113,8 @@ class ReceiveKey {
 struct Totals {
   // Parity counts with its IP headers.
   std::atomic<uint64_t> sent_bytes{0}, parity_bytes{0};
-  // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too long.
+  // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too
+  // long.
   std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0}, dropped_line{0};
   // Egress, delivery and ingress threads each write their own cache line.
   alignas(64) std::atomic<uint64_t> received_packets{0};
@@ -144,7 +145,6 @@ class Peer {
   explicit Peer(uint32_t id) : id(id) {}
   const uint32_t id;
   Totals totals;
-  Askers askers;
   Swarms swarms;
   Strays strays;
   // As its newest datagram says.
@@ -209,6 +209,7 @@ using Limits = std::unordered_map<uint32_t, std::shared_ptr<Limit>>;
 
 struct PeerEntry {
   std::shared_ptr<Peer> peer;
+  std::shared_ptr<Askers> askers;
   // Null: keys are kept, nothing is carried.
   std::shared_ptr<TunDevice> tun;
   std::shared_ptr<const Policy> policy;
@@ -233,7 +234,7 @@ struct PeerEntry {
   // The service for which a packet counts, given the one that the policy has found.
   Use Counted(Use use, bool outbound, const Packet& packet, const uint8_t* bytes, size_t length) const {
     if (use.answer || !policy->two_way()) return use;
-    if (!peer->askers.IsAnswer(packet, bytes, length, static_cast<uint32_t>(time(nullptr)))) return use;
+    if (!askers->IsAnswer(packet, bytes, length, static_cast<uint32_t>(time(nullptr)))) return use;
     const Use answer = policy->Answer(outbound, packet, bytes, length);
     return answer.service == kNoService ? use : answer;
   }
@@ -260,10 +261,10 @@ struct Table {
 // Makes tables. One thread's.
 //
 // Snapshot (integers little-endian): u32 peers; each
-//   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames (0, 1)
-//   with a device and several threads: an i32 descriptor of a queue for each thread
-//   u8 path 0 has an endpoint (0, 1), u8 further paths, endpoint of path 0
-//   with further paths: u8 the peer tells them apart (0, 1), u8 number of the path for calls; each
+//   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames
+//   (0, 1) with a device and several threads: an i32 descriptor of a queue for each thread u8 path 0 has an endpoint (0, 1), u8
+//   further paths, endpoint of path 0 with further paths: u8 the peer tells them apart (0, 1), u8 number of the path for calls;
+//   each
 //     u8 number, u8 flags (1 takes bulk flows, 2 standby), u32 mark, u32 scouted bytes a second, endpoint (port 0 for none)
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS
@@ -287,6 +288,7 @@ class TableBuilder {
   void DropPolicy(uint32_t id) { policies_.erase(id); }
   // The atlas's name of a peer that a later snapshot brings. A peer without a name shares its line with no other sender.
   void Name(uint32_t id, std::string name) { names_[id] = std::move(name); }
+  Askers& askers() { return *askers_; }
 
   struct Known {
     std::shared_ptr<Peer> peer;
@@ -318,6 +320,7 @@ class TableBuilder {
   size_t threads_;
   std::shared_ptr<line::Atlas> atlas_;
   Opener open_;
+  std::shared_ptr<Askers> askers_ = std::make_shared<Askers>();
   std::unordered_map<uint32_t, std::string> names_;
   std::unordered_map<uint32_t, Known> known_;
   std::unordered_map<uint32_t, std::shared_ptr<const Policy>> policies_;

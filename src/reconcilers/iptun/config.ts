@@ -9,7 +9,7 @@ import { deviceName } from '../../rules/shared/devices.ts';
 import { agree, type MapValues } from '../../rules/shared/route-maps.ts';
 import type { DesiredTunnels } from '../../rules/tunnel/desired.ts';
 import { forEachOf, type Work } from '../../scheduling/slices.ts';
-import type { PeerId } from '../../vocabulary/brand.ts';
+import type { PeerId, ServiceId } from '../../vocabulary/brand.ts';
 import { toTreatment } from '../treatment.ts';
 
 export type EndpointOf = (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
@@ -50,6 +50,25 @@ function append<Item>(lists: Map<string, Item[]>, key: string, item: Item): void
   else list.push(item);
 }
 
+/**
+ * The tunnels of each service, joined by commas. The replies of a service between sites may arrive from any of its exits, and count
+ * for that service there too.
+ */
+function tunnelsOf(
+  values: MapValues,
+  { peers }: DesiredTunnels['iptun'],
+  entries: DesiredTunnels['tproxy']['entries'],
+): MapValues {
+  const relayed = new Set(
+    entries.flatMap(({ service_id, relay_peer_ids }) => (relay_peer_ids ? service_id : [])),
+  );
+  const all = new Map<ServiceId, string[]>();
+  for (const { mark, services } of peers)
+    for (const { service_id } of services)
+      if (relayed.has(service_id)) append(all, service_id, hostWord(mark));
+  return new Map(Array.from(values, ([id, inUse]) => [id, all.get(id as ServiceId)?.join() ?? inUse]));
+}
+
 /** The result takes the tunnel of each service as `values`. */
 export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
   const pathsField = (peer: PeerId) => {
@@ -57,6 +76,7 @@ export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
     return paths && { paths };
   };
   const peers = memoLast(peersOf);
+  const allTunnels = memoLast(tunnelsOf);
   let tunnels: MapValues = new Map();
   /** The routes of a block by tunnel. */
   let shares = new WeakMap<Block, ReadonlyMap<string, Block>>();
@@ -85,14 +105,17 @@ export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
 
   function* split(block: Block): Work<ReadonlyMap<string, Block>> {
     const share = new Map<string, TableRoute[]>();
-    yield* forEachOf(block, (route) => append(share, tunnels.get(route.service_id) ?? '', route));
+    yield* forEachOf(block, (route) => {
+      for (const tunnel of (tunnels.get(route.service_id) ?? '').split(',')) append(share, tunnel, route);
+    });
     shares.set(block, share);
     return share;
   }
 
   return function* ({ iptun, firewall, tproxy }: DesiredTunnels, values: MapValues): Work<TunnelConfig> {
-    if (!agree(tunnels, values)) shares = new WeakMap();
-    tunnels = values;
+    const next = allTunnels(values, iptun, tproxy.entries);
+    if (!agree(tunnels, next)) shares = new WeakMap();
+    tunnels = next;
     const entering = yield* routesByTunnel(firewall.classes);
     return {
       peers: peers(iptun, firewall.services, tproxy.exits).map(

@@ -269,7 +269,7 @@ void Arriving(const uint8_t* bytes, size_t length) {
   Packet packet;
   if (!ParsePacket(bytes, length, &packet)) return;
   Require(policy->MayArrive(packet, bytes, length) == MayCome(bytes, length), "a packet comes from whom its routes name");
-  Askers askers;
+  Askers askers(64);
   const bool is_answer = askers.IsAnswer(packet, bytes, length, 900);
   Require(askers.IsAnswer(packet, bytes, length, 901) == is_answer, "a conversation keeps its client");
   if (packet.fragment || packet.protocol != kUdp || length < packet.header + 8u) return;

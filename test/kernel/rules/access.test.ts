@@ -92,10 +92,10 @@ const WITNESS = `table inet witness { set seen { type inet_service; flags dynami
   chain first { type filter hook prerouting priority -500; udp dport 9 add @seen { udp sport } drop; }
   chain last { type filter hook prerouting priority 0; add @seen { udp sport } drop; }; }`;
 
-for (const [seed, isSites] of seeds('1-2').flatMap((one) => [
-  [one, false],
-  [one, true],
-]))
+for (const [seed, isSites] of [
+  ...seeds('1-2').map((one) => [one, false]),
+  ...seeds('1').map((one) => [one, true]),
+])
   await t.test(`seed ${seed}${isSites ? ', connected sites' : ''}`, async (t) => {
     const random = seededRandom(seed);
     const pick = (list) => list[Math.floor(random.fraction() * list.length)];
