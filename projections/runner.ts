@@ -6,7 +6,7 @@ import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../src/scheduling/slices.ts';
 import type { PeerId, Position, ServiceId } from '../src/vocabulary/brand.ts';
 import type { Clock } from '../src/vocabulary/clock.ts';
-import { accessPolicy } from './access/policy.ts';
+import { accessPolicy, dependsOnRoutes } from './access/policy.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
 import { DESIRED_NAMES, deriveServices } from './desired/derive.ts';
 import { areOutdated } from './desired/guarded-networks.ts';
@@ -407,7 +407,7 @@ class Runner implements Projections {
 
   #hasOtherExceptions(): boolean {
     const held = this.#desired?.firewall.access;
-    if (held === undefined || this.#fold.sites().layout?.branches_reach !== 'hub') return false;
+    if (held === undefined || !dependsOnRoutes(this.#fold.sites())) return false;
     return !isDeepStrictEqual(held.rules, accessPolicy(this.#fold).rules);
   }
 

@@ -69,7 +69,7 @@ export interface PeerView extends PeerSettings {
 export interface ServiceView extends ServiceSettings {
   readonly id: ServiceId;
   /** Set if it is a connection between two sites, which follows from their table (sites/connections.ts). */
-  readonly connects?: { readonly site_id: SiteId; readonly to_site_id: SiteId };
+  readonly connects?: { readonly site_id: SiteId; readonly to_site_id: SiteId; readonly to_internet?: true };
   /** The mark that 1.11 stored on such a connection (sites/stored-connections.ts). Not part of the digest. */
   readonly site_link?: string | null;
   readonly created_at: string;
@@ -96,7 +96,7 @@ export interface Connection {
   readonly entry: PeerId;
   readonly from: SiteId;
   readonly to: SiteId;
-  /** The sites whose networks it takes: `to`, or all if that is the hub. */
+  /** The sites whose networks it takes: `to`, or all if that is the hub. A second connection to the hub may take `INTERNET`. */
   readonly dest_site_id: string;
   /** Neither end is the hub. */
   readonly is_direct: boolean;

@@ -146,6 +146,17 @@ const show = ({ output }: Context, site: Site) =>
     ['State', stateText(site)],
   ]);
 
+/** Only the firewall of the host that answers is known. */
+async function noteInternet({ terminal }: Context, client: Client, site: Site): Promise<void> {
+  const { conditions } = await client.get('/v1/cluster/status');
+  const found = conditions.filter(({ code }) => code === 'host-firewall-blocks-internet');
+  for (const { text, remedy } of found) terminal.note(printable(`Warning: ${text} ${remedy}`));
+  if (found.length === 0)
+    terminal.note(
+      `Note: 'arctic status' on each gateway of the hub and of its standby names a firewall that drops the internet traffic of ${printable(site.name)}.`,
+    );
+}
+
 export const create: Run = async (context, input) => {
   const client = await context.client();
   const name = input.arg(0);
@@ -183,8 +194,10 @@ export const update: Run = async (context, input) => {
     body: { ...settings, covers: input.list('covers') },
   } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
-  await show(context, await client.put(change.path, change));
+  const site = await client.put(change.path, change);
+  await show(context, site);
   noteBlocked(context, await client.get('/v1/sites'), blocked);
+  if (input.text('internet-through') === 'hub') await noteInternet(context, client, site);
   return EXIT.success;
 };
 

@@ -4,7 +4,7 @@ import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-setting
 import { mapPeers, type SettingField } from '../../src/vocabulary/service-settings.ts';
 import { changedIn } from '../../src/vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
-import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { ALL_SITES, INTERNET } from '../../src/vocabulary/sites.ts';
 import type { Answer, Peer, Route, Service } from '../answers.ts';
 import { show, textOf } from '../fields.ts';
 import type { RuleState } from './access/spec.ts';
@@ -147,7 +147,11 @@ export function readState(
       const service = readService(row, names);
       if (connects === undefined) return service;
       const { to_site_id: to } = connects;
-      const far = to === listed?.layout?.hub_id ? ALL_SITES : (siteNames.get(to) ?? to);
+      const far = connects.to_internet
+        ? INTERNET
+        : to === listed?.layout?.hub_id
+          ? ALL_SITES
+          : (siteNames.get(to) ?? to);
       return { ...withNarrowing(service, far), connects: { ...connects, far } };
     }),
   };

@@ -5,7 +5,7 @@ import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import { ADDED_SETTINGS, peersIn } from '../../src/vocabulary/service-settings.ts';
 import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
-import { namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
+import { INTERNET, namesSites, type RouteSites } from '../../src/vocabulary/sites.ts';
 import type { ListedEvent, Route } from '../answers.ts';
 import type { Client, Query } from '../client/client.ts';
 import { Failure } from '../failure.ts';
@@ -191,7 +191,11 @@ export function wantedPast(
               'Nothing was changed.',
           );
       const own = past.routes.find((one) => one.service_id === row.id && one.is_derived);
-      const far = row.connects ? (own?.dest_site_id ?? '') : row.site_link;
+      const far = row.connects
+        ? row.connects.to_internet
+          ? INTERNET
+          : (own?.dest_site_id ?? '')
+        : row.site_link;
       if (far == null) return service;
       return { ...withNarrowing(service, siteNames.get(far) ?? far), isConnection: true };
     });

@@ -99,6 +99,10 @@ export const SITES: Group = {
           line: 'arctic sites update paris --add-local-networks 10.1.99.0/24',
           says: 'its guests stay local',
         },
+        {
+          line: 'arctic sites update rome --internet-through hub',
+          says: "rome uses the hub's internet access",
+        },
         { line: 'arctic sites update rome --take-networks 10.1.20.0/24', says: 'the VLAN has moved to rome' },
         {
           line: 'arctic sites update paris --gateways paris,paris-2 --shared-address 10.1.0.1',

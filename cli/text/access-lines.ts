@@ -1,6 +1,7 @@
 /** The access rules in the answers of `which` and `history`. */
 
 import { reasonSuffix } from '../../events/text/describe.ts';
+import { INTERNET_ONLY } from '../../src/vocabulary/access.ts';
 import { namedRuleText } from '../../src/vocabulary/text/access-text.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';
@@ -11,7 +12,7 @@ type Access = NonNullable<Answer<'GET /v1/which'>['now']['access']>;
 type Authored = NonNullable<Access['rule']>;
 
 const titleOf = (rule: AccessRule): string =>
-  `${rule.id === null ? '--branches-reach hub' : `access rule ${rule.id}`}: ${namedRuleText(rule)}`;
+  `${rule.id === null ? (rule.key === INTERNET_ONLY ? '--internet-through hub' : '--branches-reach hub') : `access rule ${rule.id}`}: ${namedRuleText(rule)}`;
 
 /** `access rule 1: deny a -> b`, and below it who added the rule, and why. */
 export function ruleLines(

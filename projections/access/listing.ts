@@ -1,6 +1,7 @@
 /** The access rules as answers show them. */
 import type { AccessEnd, AccessTerms } from '../../src/vocabulary/access.ts';
 import type { SitesView, Views } from '../views.ts';
+import { internetOnlyRule } from './internet.ts';
 import { KEEP_BRANCHES_APART } from './policy.ts';
 
 interface Rule extends AccessTerms {
@@ -24,10 +25,16 @@ export type ShownRule = ReturnType<typeof shownRule>;
 
 type Listed = Pick<Views, 'accessRules' | 'sites'>;
 
-/** The stored rules, oldest first, and then the derived one. */
+/** The stored rules, oldest first, and then the derived ones. */
 const rulesIn = (views: Listed): readonly Rule[] => [
   ...views.accessRules(),
   ...(views.sites().layout?.branches_reach === 'hub' ? [DERIVED] : []),
+  ...[internetOnlyRule(views.sites()) ?? []].flat().map((rule) => ({
+    ...rule,
+    id: null,
+    reason: '--internet-through hub; except sites and routes',
+    created_at: null,
+  })),
 ];
 
 export const listedRules = (views: Listed): ShownRule[] =>

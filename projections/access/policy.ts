@@ -10,9 +10,11 @@ import { type Traffic, takesTraffic } from '../../src/vocabulary/net/route-choic
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { commonParts } from '../desired/guarded-routes.ts';
 import { matchesAmong } from '../sites/matches.ts';
+import { sitesBehindHub } from '../sites/table.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
 import type { AccessPolicy, PolicyRule } from './contract.ts';
 import { endsIn } from './ends.ts';
+import { internetOnlyPolicy } from './internet.ts';
 
 export type { AccessPolicy, PolicyRule };
 
@@ -20,7 +22,7 @@ export type { AccessPolicy, PolicyRule };
 export interface PolicyInput {
   readonly rules: readonly (AccessTerms & { readonly key: string })[];
   readonly sites: SitesView;
-  /** Each entry's routes. They are read only while branches reach only the hub. */
+  /** Each entry's routes. They are read only if `dependsOnRoutes`. */
   readonly routes: () => Iterable<
     readonly [entry: ServiceView['source_peer_id'], routes: readonly RouteView[]]
   >;
@@ -53,6 +55,10 @@ function* exceptions({ sites, routes }: PolicyInput): Iterable<PolicyRule> {
   }
 }
 
+/** Routes are exceptions to the derived rules. */
+export const dependsOnRoutes = (sites: SitesView): boolean =>
+  sites.layout?.branches_reach === 'hub' || sitesBehindHub(sites).length > 0;
+
 export function policyOf(input: PolicyInput): AccessPolicy {
   const { networksOf, sitesOf } = endsIn(input.sites);
   const resolve = ({ key, action, protocol, ports, from, to }: PolicyInput['rules'][number]): PolicyRule => ({
@@ -72,6 +78,7 @@ export function policyOf(input: PolicyInput): AccessPolicy {
       ...stored.filter(({ action }) => action === 'allow'),
       ...stored.filter(({ action }) => action === 'deny'),
       ...derived,
+      ...internetOnlyPolicy(input.sites, input.routes),
     ],
     listed: input.sites.all.flatMap(({ networks }) => networks),
   };

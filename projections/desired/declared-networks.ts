@@ -3,7 +3,7 @@ import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { isRankedBySites } from '../sites/table.ts';
-import type { PeerView, SitesView } from '../views.ts';
+import type { PeerView, ServiceView, SitesView } from '../views.ts';
 import { type Ends, namedExits } from './relevant.ts';
 
 export interface Declared {
@@ -20,6 +20,8 @@ export interface Terms {
   readonly exits: readonly string[];
   readonly on_failure: 'direct' | 'reject';
   readonly declared: Declared;
+  /** A route for all addresses leaves the host's own traffic, such as its DNS queries and DHCP, on the uplink. */
+  readonly sparesHost?: boolean;
 }
 
 export const UNDECLARED: Declared = { own: [], others: [] };
@@ -68,8 +70,9 @@ export function declaredWithin(declared: Declared, destination: string): readonl
   );
 }
 
-export const termsOf = (service: Ends, declared: Declared): Terms => ({
+export const termsOf = (service: Ends & Pick<ServiceView, 'connects'>, declared: Declared): Terms => ({
   exits: namedExits(service),
   on_failure: service.on_failure,
   declared,
+  sparesHost: service.connects?.to_internet === true,
 });

@@ -86,7 +86,7 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
       within.push(network);
       byPrefix.set(prefix, within);
     }
-  return (route, { exits, on_failure, declared }) => {
+  return (route, { exits, on_failure, declared, sparesHost }) => {
     const destination = destinationOf(route);
     const networks = byPrefix.get(destination)?.filter(({ cidr }) => !isExcepted(route, cidr)) ?? [];
     const ofSite = declaredWithin(declared, destination).filter((cidr) => !isExcepted(route, cidr));
@@ -120,6 +120,8 @@ export function coverageOf(all: readonly LocalNetwork[]): Coverage {
         if (isSender) ownParts.push(...(isSegment ? [whole] : whole.isConflict ? hops : []));
       } else parts.push(whole);
     }
+    if (sparesHost && prefixLength(destination) === 0)
+      ownParts.push(...networks.map((network) => ({ cidr: destination, network, isConflict: false })));
     const behind = ofSite.filter((cidr) => !parts.some((part) => isWithin(cidr, part.cidr)));
     return { networks, parts, ownParts, guarded, behind };
   };

@@ -31,7 +31,7 @@ import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { listedRules, type ShownRule } from '../access/listing.ts';
-import { accessPolicy } from '../access/policy.ts';
+import { accessPolicy, dependsOnRoutes } from '../access/policy.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import { isCarried, namedExits } from '../desired/relevant.ts';
 import { Fold } from '../fold.ts';
@@ -276,8 +276,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     const next = isRule(event) ? eventAt(log, positions[at + 1] ?? log.head + 1) : undefined;
     if (next && isRule(next) && next.correlation_id === event.correlation_id) continue;
     // A route can be the exception that opens the other routes of its entry.
-    const isAlone =
-      entities.has(event.entity) && !isRule(event) && fold.sites().layout?.branches_reach !== 'hub';
+    const isAlone = entities.has(event.entity) && !isRule(event) && !dependsOnRoutes(fold.sites());
     const affected = isAlone
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : [...routesOf.values()];

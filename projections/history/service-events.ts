@@ -19,7 +19,14 @@ export type ServiceLog = Pick<LogReader, 'pages' | 'claims'>;
 
 /** With the events of membership, these decide which connections exist and which IDs they have. */
 export const CONNECTION_TYPES = [
-  ...['site.created', 'site.deleted', 'site.services_retired', 'peer.site_set', ...LAYOUT_TYPES],
+  ...[
+    'site.created',
+    'site.deleted',
+    'site.services_retired',
+    'site.settings_set',
+    'peer.site_set',
+    ...LAYOUT_TYPES,
+  ],
   ...['service.connection_set', 'service.deleted'],
 ];
 
@@ -81,14 +88,11 @@ function endTransaction(reading: Reading): void {
       dest_site_id,
       ...route
     } of now.routes) {
-      if (was.routes.get(key)?.dest_site_id === dest_site_id) continue;
-      const sides = { source_cidr, source_site_id, dest_cidr: null, dest_site_id };
-      imply(
-        id,
-        'route.site_added',
-        { service_id: id, number, priority, ...sides, ...fullChoice(route) },
-        key,
-      );
+      if (was.routes.has(key) && was.routes.get(key)?.dest_site_id === dest_site_id) continue;
+      const data = { service_id: id, number, priority, source_cidr, dest_cidr: route.dest_cidr };
+      if (dest_site_id == null) imply(id, 'route.added', data, key);
+      else
+        imply(id, 'route.site_added', { ...data, source_site_id, dest_site_id, ...fullChoice(route) }, key);
     }
   }
 }

@@ -83,9 +83,10 @@ function siteText(
   const old: Partial<SiteView> & Pick<SiteView, keyof typeof EMPTY> = before ?? EMPTY;
   const parts = [
     ...signed(old.networks, after.networks),
-    ...ADDED_SITE_SETTINGS.flatMap(({ field, kind }) => {
-      const [was, is] = [old[field], after[field]];
-      if (kind === 'networks') return signed(was ?? [], is ?? [], `${labelOf(field).replace(/s$/, '')} `);
+    ...ADDED_SITE_SETTINGS.flatMap(({ field, kind, default: usual }) => {
+      const [was, is] = [old[field] ?? usual, after[field] ?? usual];
+      if (kind === 'networks')
+        return signed(was as string[], is as string[], `${labelOf(field).replace(/s$/, '')} `);
       return String(was) === String(is) ? [] : `${labelOf(field)} ${valueText(field, is, name)}`;
     }),
     ...gatewayTexts(old.gateways, after.gateways, peers, name),
@@ -119,13 +120,13 @@ function createUpkeepTest(log: History): (event: AnyEvent) => boolean {
       return false;
     const service = ('service_id' in data ? data.service_id : entity) as ServiceId;
     if (!known.has(service)) {
-      const [first] = [
-        ...[...impliedPages(log, { types: ADDS_ROUTE, service })].flat(),
-        ...log.read({ types: ADDS_ROUTE, service, limit: 1 }),
-      ];
+      const [implied] = [...impliedPages(log, { types: ADDS_ROUTE, service })].flat();
+      const [first] = log.read({ types: ADDS_ROUTE, service, limit: 1 });
       known.set(
         service,
-        first?.type === 'route.site_added' && first.data.priority <= connectionPriority({ is_direct: true }),
+        implied !== undefined ||
+          (first?.type === 'route.site_added' &&
+            first.data.priority <= connectionPriority({ is_direct: true })),
       );
     }
     return known.get(service) === true;
@@ -159,6 +160,7 @@ export function* siteChangesIn(
     );
     const hasNewServices =
       own.some(({ type }) => type !== 'site.networks_released') ||
+      pairs.some(([was, is]) => was?.internet_through !== is?.internet_through) ||
       pairs.some(([was, is]) => was?.name !== is?.name || String(was?.gateways) !== String(is?.gateways));
     const gateways = new Set([...leavers, ...pairs.flat().flatMap((site) => site?.gateways ?? [])]);
     return {

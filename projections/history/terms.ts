@@ -2,11 +2,12 @@
 
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
-import { BRANCHES_APART } from '../../src/vocabulary/access.ts';
+import { BRANCHES_APART, INTERNET_ONLY } from '../../src/vocabulary/access.ts';
 import type { RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
 import type { WordedRule } from '../../src/vocabulary/text/access-text.ts';
 import { timeOf } from '../../src/vocabulary/time/hlc.ts';
+import { internetOnlyRule } from '../access/internet.ts';
 import { KEEP_BRANCHES_APART } from '../access/policy.ts';
 import { Fold } from '../fold.ts';
 import type { Stretch } from './service-times.ts';
@@ -96,6 +97,7 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
     hosts.setAll(new Map(peers.map(({ id, site_id }) => [id, get(site_id)?.id ?? null])), event);
     networks.setAll(new Map(owned.map((one) => [`${one.owner} ${one.cidr}`, one])), event);
     rules.set(BRANCHES_APART, layout?.branches_reach === 'hub' ? KEEP_BRANCHES_APART : undefined, event);
+    rules.set(INTERNET_ONLY, internetOnlyRule(fold.sites()), event);
   }
 
   function followRoute(key: RouteKey, event: StoredEvent): void {

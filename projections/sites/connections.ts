@@ -4,7 +4,7 @@
  */
 import { hash } from 'node:crypto';
 import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
-import { choiceOf } from '../../src/vocabulary/net/route-choice.ts';
+import { type AnyChoice, choiceOf, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { addedValues, failureActionOf } from '../../src/vocabulary/service-settings.ts';
 import { sitesOfRoute } from '../../src/vocabulary/sites.ts';
 import { freeName } from '../../src/vocabulary/text/free-name.ts';
@@ -20,22 +20,36 @@ import type {
   ServiceView,
   SitesView,
 } from '../views.ts';
-import { connectionKey, connectionsAmong, endsOfSites, relaysOf } from './table.ts';
+import { connectionKey, connectionsAmong, endsOfSites, isToInternet, relaysOf } from './table.ts';
 
-export const CONNECTION_SETTINGS = {
-  transport_type: 'auto',
-  keep_source: true,
-  on_failure: 'reject',
-} as const;
+export const connectionSettings = (one: Connection) =>
+  ({ transport_type: 'auto', keep_source: !isToInternet(one), on_failure: 'reject' }) as const;
 
 /** The lowest, so that an operator's route to the same network wins. A direct route outranks the one to all sites. */
 export const connectionPriority = ({ is_direct }: Pick<Connection, 'is_direct'>): number =>
   is_direct ? 1 : 0;
 
+/** Whether a route of a file or a request stands for one of the two that a connection to the internet has. */
+export const isInternetRoute = (
+  route: AnyChoice & {
+    readonly [Field in 'source_cidr' | 'source_site' | 'dest_cidr']?: string | null | undefined;
+  } & { readonly priority?: number | undefined },
+): boolean =>
+  route.priority === 0 &&
+  route.dest_cidr?.endsWith('/0') === true &&
+  (route.source_cidr ?? route.source_site) == null &&
+  !isNarrowed(route);
+
+export const INTERNET_DESTINATIONS = ['0.0.0.0/0', '::/0'] as Cidr[];
+
 const MAX_NAME_PART = 31;
 
 export const connectionName = (gateway = '', site = ''): string =>
   [gateway, site].map((part) => [...part].slice(0, MAX_NAME_PART).join('')).join('-');
+
+/** The second part of a connection's name. */
+export const farName = (one: Connection, sites: Pick<SitesView, 'nameOf'>): string | undefined =>
+  isToInternet(one) ? 'internet' : sites.nameOf(one.to);
 
 export const NO_CONNECTIONS: Connections = { byId: new Map(), routes: new Map() };
 
@@ -99,7 +113,7 @@ function rowsOf(
   // If two sites have one network, the older route and so the older site keeps it.
   const created_hlc = record?.created_hlc ?? formatHlc(Math.max(createdAt(from), createdAt(to)), 0);
   const created_at = timeText(created_hlc);
-  const settings = { ...CONNECTION_SETTINGS, ...record?.settings };
+  const settings = { ...connectionSettings(connection), ...record?.settings };
   const service: ServiceView = {
     id,
     name,
@@ -113,7 +127,7 @@ function rowsOf(
     bandwidth_limit_mbps: settings.bandwidth_limit_mbps ?? 0,
     on_failure: failureActionOf(settings),
     ...addedValues({ ...settings, fallback_peer_ids }),
-    connects: { site_id: from, to_site_id: to },
+    connects: { site_id: from, to_site_id: to, ...(isToInternet(connection) && { to_internet: true }) },
     created_at,
     updated_at: record?.updated_at ?? created_at,
     created_hlc,
@@ -122,25 +136,33 @@ function rowsOf(
   const whole = {
     key: id.replace('svc', 'rte'),
     number: 1,
+    source_site_id: null,
     source_cidr: null,
     protocol: null,
     ports: null,
     include_local: false,
   };
-  const routes = (record?.binding?.routes ?? [whole]).map(
+  const stated = isToInternet(connection)
+    ? INTERNET_DESTINATIONS.map((dest_cidr, at) => ({
+        ...whole,
+        ...{ key: hashedId(`${id} ${dest_cidr}`).replace('svc', 'rte'), number: at + 1, dest_cidr },
+      }))
+    : (record?.binding?.routes ?? [whole]).map((route) => ({ ...route, dest_cidr: null, dest_site_id }));
+  const routes = stated.map(
     (route): RouteView => ({
       key: route.key as RouteKey,
       id: route.number,
       service_id: id,
       priority: connectionPriority(connection),
       source_cidr: route.source_cidr as Cidr | null,
-      dest_cidr: null,
+      dest_cidr: route.dest_cidr,
+      ...(route.dest_cidr && { include_site: false }),
       created_at,
       created_hlc,
       version: 1,
       include_local: route.include_local,
       ...choiceOf<Cidr>(route),
-      ...sitesOfRoute({ ...route, dest_site_id }),
+      ...sitesOfRoute(route),
       is_derived: true,
     }),
   );
@@ -166,7 +188,7 @@ export function deriveConnections(inputs: ConnectionInputs, previous = NO_CONNEC
     const record = records.get(id);
     const name =
       record?.settings.name ??
-      freeName(connectionName(peerNames.get(connection.entry), sites.nameOf(connection.to)), (one) =>
+      freeName(connectionName(peerNames.get(connection.entry), farName(connection, sites)), (one) =>
         taken.has(one),
       );
     taken.add(name);

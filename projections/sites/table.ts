@@ -6,7 +6,7 @@
  */
 import type { Cidr, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import { addressHex, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
-import { ALL_SITES } from '../../src/vocabulary/sites.ts';
+import { ALL_SITES, INTERNET } from '../../src/vocabulary/sites.ts';
 import { memoEach } from '../desired/memo.ts';
 import type { Connection, PeerView, SiteLayout, SitesView, SiteView } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
@@ -52,12 +52,20 @@ export function networksReached(sites: SitesView, named: string, entry: PeerId |
   return reached.filter((cidr) => !own.has(cidr));
 }
 
-export const connectionKey = ({ entry, from, to }: Pick<Connection, 'entry' | 'from' | 'to'>): string =>
-  `${entry} ${from} ${to}`;
+export const isToInternet = ({ dest_site_id }: { readonly dest_site_id?: string }): boolean =>
+  dest_site_id === INTERNET;
+
+/** The far end in IDs and events. A connection to the internet has its own site there, so it stays the same when the hub moves. */
+export const farEndOf = (one: Connection): SiteId => (isToInternet(one) ? one.from : one.to);
+
+export const connectionKey = (one: Connection): string => `${one.entry} ${one.from} ${farEndOf(one)}`;
+
+/** The sites whose clients reach the internet through the hub. */
+export const sitesBehindHub = ({ all, layout }: SitesView): readonly SiteView[] =>
+  layout ? all.filter(({ id, internet_through }) => internet_through === 'hub' && id !== layout.hub_id) : [];
 
 /** The branch that a connection serves. */
-export const branchOf = ({ from, to, dest_site_id }: Connection): SiteId =>
-  dest_site_id === ALL_SITES ? from : to;
+export const branchOf = ({ from, to, dest_site_id }: Connection): SiteId => (dest_site_id === to ? to : from);
 
 export function connectionIn(layout: SiteLayout, entry: PeerId, from: SiteId, to: SiteId): Connection {
   const hubs = hubsOf(layout);
@@ -85,8 +93,12 @@ export function connectionsAmong(
     gatewaysOf(from).map((entry) => connectionIn(layout, entry, from, to));
   return all
     .filter(({ id }) => id !== layout.hub_id)
-    .flatMap(({ id }) => [
+    .flatMap(({ id, internet_through }) => [
       ...between(id, layout.hub_id),
+      ...(internet_through === 'hub' ? between(id, layout.hub_id) : []).map((one) => ({
+        ...one,
+        dest_site_id: INTERNET,
+      })),
       ...sendersTo(layout, id).flatMap((from) => between(from, id)),
     ]);
 }

@@ -94,8 +94,8 @@ export function withConnections(parts: Parts): Pick<Views, 'services' | 'routes'
       eachOf: (id) => (connectionOf(id) ? ofService(id) : stored.routes.eachOf(id)),
       countOf,
       withPrefixes: (id, source, dest) =>
-        connectionOf(id) && dest === null
-          ? ofService(id).filter((one) => one.source_cidr === source && one.dest_cidr === null)
+        derivedOf(id).some((one) => one.dest_cidr === dest)
+          ? ofService(id).filter((one) => one.source_cidr === source && one.dest_cidr === dest)
           : stored.routes.withPrefixes(id, source, dest),
       nextNumber: (id) => Math.max(stored.routes.nextNumber(id), ...derivedOf(id).map((one) => one.id + 1)),
       get size() {

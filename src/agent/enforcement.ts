@@ -26,6 +26,7 @@ import type { Engines } from './engines.ts';
 import type { Handover } from './handover.ts';
 import { createHostPicture } from './host-picture.ts';
 import { createInnerNetworks } from './inner-networks.ts';
+import { createInternetExitWatch } from './internet-exit.ts';
 import { createMasqueradeWatch } from './masquerades.ts';
 import { createNetworkRecord } from './network-record.ts';
 import { createQueueWatch } from './packet-queues.ts';
@@ -93,6 +94,7 @@ export function wireEnforcement(
     ownQueues: () => [engine.listenPort, engine.trialQueue],
     logger,
   });
+  const internetExit = createInternetExitWatch(identity.peerId, { kernel, clock, views, logger });
   const protection = createProtectedNetworks({ log, projections });
   const desired = createDesired({
     queued: queueWatch.queued,
@@ -217,6 +219,7 @@ export function wireEnforcement(
     networks: networks.current,
     interfaces: picture.interfaces,
     masquerades: masqueradeWatch.masquerades.current,
+    internetExit,
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
     hub: desired.hub,
@@ -237,6 +240,7 @@ export function wireEnforcement(
       if (!settings.observeOnly) await undo.start('guard', { ...guard, start: () => guard.start(saved) });
       await undo.start('masquerades', masqueradeWatch);
       await undo.start('packet queues', queueWatch);
+      await undo.start('internet exit', internetExit);
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

@@ -147,6 +147,7 @@ export function factsOf(context: ApiContext): Facts {
         ? null
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
+    ...(context.internetExit && { internetExit: context.internetExit.facts() }),
     access: accessFacts(views),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),

@@ -188,7 +188,9 @@ export function serviceResource(
     bandwidth_limit_mbps: service.bandwidth_limit_mbps,
     on_failure: service.on_failure,
     ...addedValues(service),
-    ...(connection && { connects: { site_id: connection.from, to_site_id: connection.to } }),
+    ...(connection && {
+      connects: service.connects ?? { site_id: connection.from, to_site_id: connection.to },
+    }),
     route_count: context.views.routes.countOf(service.id),
     routes: lazyList(routes, (route) => routeResource(context.views, route)),
     created_at: service.created_at,

@@ -111,7 +111,7 @@ export function registerSiteMetrics(context: ApiContext): void {
     () => {
       const { nameOf } = views.sites();
       return connectionsIn(views)
-        .filter(({ entry }) => entry === identity.peerId)
+        .filter(({ entry, service }) => entry === identity.peerId && !service.connects?.to_internet)
         .map(({ service, from, to }) => [
           { service: service.id, name: service.name, site: nameOf(from) ?? from, to_site: nameOf(to) ?? to },
           1,

@@ -1,9 +1,12 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
+import { isInternetRoute } from '../../projections/sites/connections.ts';
 import { connectionsIn, takesWholeSite } from '../../projections/sites/stored-connections.ts';
+import { isToInternet } from '../../projections/sites/table.ts';
 import type { RouteView, Views } from '../../projections/views.ts';
 import type { Work } from '../scheduling/slices.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
+import { ALL_SITES } from '../vocabulary/sites.ts';
 import { decideAddRule, decideDeleteRule } from './access/rules.ts';
 import type { RuleSettings } from './access/terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -149,7 +152,12 @@ function* decideConnection(
 ): Work<readonly AnyNewEvent[]> {
   const { source_peer_id, target_peer_id, fallback_peer_ids: _, ...chosen } = settings;
   const site = views.peers.get(target_peer_id as PeerId)?.site_id;
-  const connection = connectionsIn(views).find(({ entry, to }) => entry === source_peer_id && to === site);
+  // The caller names the ends and the routes, and only the routes tell the two connections to the hub apart.
+  const isForInternet =
+    routes.some(isInternetRoute) && !routes.some(({ dest_site }) => dest_site === ALL_SITES);
+  const connection = connectionsIn(views).find(
+    (one) => one.entry === source_peer_id && one.to === site && isToInternet(one) === isForInternet,
+  );
   if (connection === undefined)
     throw invalid(
       '/connects_sites',
@@ -157,9 +165,15 @@ function* decideConnection(
     );
   const { service, dest_site_id } = connection;
   const far = [dest_site_id, views.sites().nameOf(dest_site_id)];
-  const added = routes.filter(
-    ({ dest_site, source_site, ...route }) =>
-      !(dest_site && far.includes(dest_site) && !source_site && takesWholeSite(route as Partial<RouteView>)),
+  const added = routes.filter(({ dest_site, source_site, ...route }) =>
+    isForInternet
+      ? !isInternetRoute({ ...route, source_site })
+      : !(
+          dest_site &&
+          far.includes(dest_site) &&
+          !source_site &&
+          takesWholeSite(route as Partial<RouteView>)
+        ),
   );
   if (added.length === routes.length) throw narrowingRefusal(views, connection);
   yield* add(decideUpdateService(views, service.id, chosen, context).events);

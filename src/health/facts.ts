@@ -28,6 +28,7 @@ export interface Facts {
   readonly kernel?: KernelFacts;
   readonly lockedSysctls?: readonly LockedSysctl[];
   readonly bypassedRules?: readonly SkippedRule[];
+  readonly internetExit?: InternetFacts;
   readonly closedLans?: readonly ClosedLan[];
   /** Rules that add flows to a flowtable. */
   readonly offloadingRules?: readonly Omit<PortRule, 'ports'>[];
@@ -114,6 +115,12 @@ export interface HostFacts {
   readonly freeBytes: number | undefined;
   /** Connections that the kernel tracks, and how many it can; undefined where it tracks none. */
   readonly tracked: { readonly count: number; readonly limit: number } | undefined;
+}
+
+/** The branches that reach the internet through this host, and the chains that drop their traffic. */
+export interface InternetFacts {
+  readonly sites: readonly string[];
+  readonly obstacles: readonly FirewallObstacle[];
 }
 
 export interface KernelFacts {

@@ -22,6 +22,9 @@ export interface AccessTerms extends Pick<Choice, 'protocol' | 'ports'> {
 /** The key of the rule that `branches_reach: hub` stands for. A route that is an exception to it has the route's key. */
 export const BRANCHES_APART = 'branches-apart';
 
+/** The key of the rule that keeps private addresses out of the internet traffic that sites send through the hub. */
+export const INTERNET_ONLY = 'internet-only';
+
 /** Of `from`, and of `to`. */
 export const MAX_ACCESS_ENDS = 64;
 export const MAX_ACCESS_RULES = 2_000;

@@ -288,7 +288,7 @@ const OF_CONDITIONS = {
     'kernel-no-nftables', 'kernel-no-macvlan', 'kernel-no-tun', 'kernel-no-bbr', 'kernel-no-ipv6',
     'host-xtables', 'parent-interface-missing', 'host-firewall-closed', 'host-firewall-obstructs',
     'host-flowtable', 'host-forward-rules-bypassed', 'host-translation-missed', 'host-firewall-undecided',
-    'host-firewall-skips-tunnel', 'host-firewall-opened', 'host-firewall-closes-lan',
+    'host-firewall-skips-tunnel', 'host-firewall-opened', 'host-firewall-closes-lan', 'host-firewall-blocks-internet',
   ]),
   // biome-ignore format: a list of codes
   ...alike(hiddenBy('left-cluster'), [

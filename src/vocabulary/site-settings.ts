@@ -33,6 +33,15 @@ const ADDED = {
     help: "Networks at the site that are not connected on purpose, such as a guest network; '' for none.",
     added: { event: 'site.local_networks_set' },
   },
+  internet_through: {
+    kind: 'choice',
+    choices: ['uplink', 'hub'],
+    default: 'uplink',
+    placeholder: 'WAY',
+    title: 'Internet Through',
+    help: "Where the site's clients reach the internet: on its own uplink, or through the hub.",
+    since: '2.0.0',
+  },
 } as const satisfies Record<string, Description & Added>;
 
 type Added = Required<Pick<Description, 'title'>>;

@@ -3,6 +3,9 @@
 /** As the destination of a route: every other site. */
 export const ALL_SITES = 'all';
 
+/** As the destination of a connection: every address that no other route takes. A site may be named `internet`. */
+export const INTERNET = '(internet)';
+
 /** `all`: branches reach each other through the hub. `hub`: an access rule denies that. */
 export type BranchReach = 'all' | 'hub';
 
@@ -48,6 +51,7 @@ export const SITE_TYPES = [
   'site.created',
   'site.deleted',
   'site.services_retired',
+  'site.settings_set',
   ...LAYOUT_TYPES,
   'site.networks_blocked',
   'site.networks_released',

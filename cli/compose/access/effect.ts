@@ -2,6 +2,7 @@
 
 import { accessAt } from '../../../projections/effect/access.ts';
 import type { Routing } from '../../../projections/effect/routing.ts';
+import { isInternetRoute } from '../../../projections/sites/connections.ts';
 import type { RouteView } from '../../../projections/views.ts';
 import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
@@ -18,12 +19,19 @@ export function withAccess(
 ): Routing {
   // The routes already have the networks of their sites.
   const links = linksOf(sites as readonly SiteSpec[]).filter(({ is_direct }) => is_direct);
+  const behindHub = new Set(
+    sites.flatMap(({ internet_through, gateways = [] }) =>
+      internet_through === 'hub' ? gateways.map(peerId) : [],
+    ),
+  );
   const routes = () =>
     routing.map(({ entry, exits, routes: all }) => {
       const link = links.find(
         (one) => peerId(one.entry) === entry.id && one.exits.some((exit) => peerId(exit) === exits[0]?.id),
       );
-      const own = all.filter(({ dest_site_id: to }) => to !== ALL_SITES && (!link || to !== link.to));
+      const own = all
+        .filter(({ dest_site_id: to }) => to !== ALL_SITES && (!link || to !== link.to))
+        .filter((route) => !(behindHub.has(entry.id) && isInternetRoute(route)));
       const plain = own.map(
         ({ source_site_id: _source, dest_site_id: _dest, ...route }) => route as RouteView,
       );

@@ -6,7 +6,8 @@ import type { RuleSettings } from '../../../src/commands/access/terms.ts';
 import { ACCESS_ACTIONS, type AccessEnd, type AccessTerms } from '../../../src/vocabulary/access.ts';
 import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { PROTOCOLS, portRanges } from '../../../src/vocabulary/net/route-choice.ts';
-import { rowsOf } from '../../../src/vocabulary/setting.ts';
+import { changedIn, rowsOf } from '../../../src/vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS, type AddedSiteSettings } from '../../../src/vocabulary/site-settings.ts';
 import { endText } from '../../../src/vocabulary/text/access-text.ts';
 import { literal } from '../interpolation.ts';
 import { viewOf } from '../sites/spec.ts';
@@ -32,7 +33,8 @@ export type RuleSpec = RuleSettings;
 
 export type RuleState = Pick<AccessRuleView, keyof AccessTerms | 'key' | 'id' | 'reason'>;
 
-export interface RuleSite {
+export interface RuleSite extends AddedSiteSettings {
+  readonly standby_hub?: boolean;
   readonly id?: string | undefined;
   readonly name: string;
   readonly hub?: boolean;
@@ -43,7 +45,8 @@ export interface RuleSite {
 
 /** A site that does not exist yet gets a stand-in for its id. */
 export function sitesFor(sites: readonly RuleSite[], peerId = (name: string) => name): SitesView {
-  const all = sites.map(({ id, name, gateways = [], networks = [] }, at) => ({
+  const all = sites.map(({ id, name, gateways = [], networks = [], ...added }, at) => ({
+    ...changedIn(ADDED_SITE_SETTINGS, added),
     id: (id ?? `site_${at}`) as SiteId,
     name,
     shared_address: null,
@@ -52,11 +55,15 @@ export function sitesFor(sites: readonly RuleSite[], peerId = (name: string) => 
   }));
   const byId = new Map(all.map((site) => [site.id as string | undefined, site]));
   const at = sites.findIndex(({ hub }) => hub);
-  const hub = all[at];
+  const [hub, standby] = [all[at], all[sites.findIndex(({ standby_hub }) => standby_hub)]];
   return {
     ...viewOf([]),
     all,
-    layout: hub && { hub_id: hub.id, branches_reach: sites[at]?.branches_reach ?? 'all' },
+    layout: hub && {
+      hub_id: hub.id,
+      branches_reach: sites[at]?.branches_reach ?? 'all',
+      ...(standby && { standby_hub_id: standby.id }),
+    },
     get: (id) => byId.get(id),
     nameOf: (id) => byId.get(id)?.name,
   };

@@ -3,13 +3,25 @@
  * and the added routes of those that a file lists. Pure.
  */
 
-import { connectionName } from '../../../projections/sites/connections.ts';
+import { isInternetRoute } from '../../../projections/sites/connections.ts';
+import { isToInternet } from '../../../projections/sites/table.ts';
+import { INTERNET } from '../../../src/vocabulary/sites.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { ServiceState } from '../cluster-state.ts';
 import type { Change, ChangeService, PlanRequest, WantedService } from '../plan.ts';
 import type { RouteSpec } from '../spec.ts';
 import type { SitePlan } from './plan.ts';
-import { isLinkRoute, type Link, linkDefaults, linkRoute, linkService, linksOf, servesLink } from './spec.ts';
+import {
+  isLinkRoute,
+  type Link,
+  linkDefaults,
+  linkName,
+  linkRoute,
+  linkRoutes,
+  linkService,
+  linksOf,
+  servesLink,
+} from './spec.ts';
 
 interface Planned {
   readonly link: Link;
@@ -35,12 +47,20 @@ type Differ = (wanted: WantedService, before: ServiceState | undefined) => reado
 const ENDS: readonly string[] = ['source_peer', 'target_peer', 'fallback_peers'];
 
 const isOwn = (route: RouteSpec, far: string | undefined): boolean =>
-  far !== undefined && route.dest_site === far && route.priority <= linkRoute({ is_direct: true }).priority;
+  far === INTERNET
+    ? isInternetRoute(route)
+    : far !== undefined &&
+      route.dest_site === far &&
+      route.priority <= linkRoute({ is_direct: true }).priority;
 
 /** The connection after the agent's changes and the file's. */
 function afterPlan({ link, present, listed }: Planned): WantedService {
   const { target_peer, fallback_peers } = linkDefaults(link);
   const service = listed ?? present ?? linkService(link);
+  if (isToInternet(link)) {
+    const routes = [...linkRoutes(link), ...service.routes.filter((route) => !isInternetRoute(route))];
+    return { ...service, target_peer, fallback_peers, routes };
+  }
   const own = linkRoute(link);
   const routes = service.routes.map((route) =>
     (listed ? isLinkRoute(route, link.dest_site_id) : isOwn(route, present?.connects?.far))
@@ -83,21 +103,28 @@ function plannedConnections(
   const idOf = new Map(sites.after.map(({ name, id }) => [name, id]));
   const byKey = new Map(
     current.flatMap((one) =>
-      one.connects ? [[`${one.source_peer} ${one.connects.site_id} ${one.connects.to_site_id}`, one]] : [],
+      one.connects
+        ? [
+            [
+              `${one.source_peer} ${one.connects.site_id} ${one.connects.to_internet ? INTERNET : one.connects.to_site_id}`,
+              one,
+            ],
+          ]
+        : [],
     ),
   );
   const ordinary = new Set(current.flatMap(({ name, connects }) => (connects ? [] : name)));
   const byEntry = Map.groupBy(request.services, ({ source_peer }) => source_peer);
   return linksOf(sites.after).map((link) => {
-    const present = byKey.get(`${link.entry} ${idOf.get(link.from)} ${idOf.get(link.to)}`);
+    const present = byKey.get(
+      `${link.entry} ${idOf.get(link.from)} ${isToInternet(link) ? INTERNET : idOf.get(link.to)}`,
+    );
     const own = byEntry.get(link.entry) ?? [];
     const serving = own.filter((one) => servesLink(link, one) && !(present && ordinary.has(one.name)));
     const named = (all: readonly WantedService[], name: string | undefined) =>
       all.find((one) => one.name === name);
     // A file without `sites` knows a connection only by its name.
-    const listed =
-      named(request.sites ? serving : own, present?.name) ??
-      named(serving, connectionName(link.entry, link.to));
+    const listed = named(request.sites ? serving : own, present?.name) ?? named(serving, linkName(link));
     return { link, present, listed: listed ?? serving[0] };
   });
 }

@@ -7,6 +7,10 @@ import { layoutOf, placeIn } from './spec.ts';
 
 export const LAYOUT_FIELDS = ['hub', 'branches_reach', 'standby_hub', 'links'] as const;
 const FIELDS = [...new Set(['name', ...LAYOUT_FIELDS, ...SITE_SETTINGS.map(({ field }) => field)] as const)];
+/** A site of the cluster lacks a setting that has its default. */
+const CHOICES = new Map<string, Value>(
+  SITE_SETTINGS.flatMap((row) => (row.kind === 'choice' ? [[row.field, row.default]] : [])),
+);
 type SiteField = (typeof FIELDS)[number];
 type Value = Exclude<SiteSpec[SiteField], undefined>;
 
@@ -66,7 +70,12 @@ function changeOf(after: SiteSpec, before: SiteState | undefined): readonly Site
       `site '${after.name}' would have no gateway. Nothing was changed. Give it one of the peers, or remove the site.`,
     );
   const fields = FIELDS.filter((field) => after[field] !== undefined && (before || field !== 'name'))
-    .map((field) => ({ field, label: field, before: before?.[field] ?? null, after: after[field] ?? null }))
+    .map((field) => ({
+      field,
+      label: field,
+      before: before?.[field] ?? CHOICES.get(field) ?? null,
+      after: after[field] ?? null,
+    }))
     .filter((one) => !isSameValue(one.before, one.after));
   if (before === undefined) return [{ kind: 'site', action: 'add', name: after.name, after, fields }];
   return fields.length === 0

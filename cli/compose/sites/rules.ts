@@ -1,8 +1,9 @@
 /** Checks the sites of a file with the agent's decisions, and recognizes the listed services that connect them. */
 
-import { connectionName } from '../../../projections/sites/connections.ts';
+import { isToInternet } from '../../../projections/sites/table.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
+import { hubRefusal } from '../../../src/commands/sites/internet.ts';
 import { setLinks, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
 import { valuesAfter } from '../../../src/commands/sites/settings.ts';
 import { transactionOn } from '../../../src/commands/staged-views.ts';
@@ -16,7 +17,7 @@ import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
-import { hasEndsOf, type Link, linkDefaults, linkRoute, linksOf, overlapsOf } from './spec.ts';
+import { hasEndsOf, type Link, linkDefaults, linkName, linkRoutes, linksOf, overlapsOf } from './spec.ts';
 import { withSites } from './staged.ts';
 
 /** Gives the agent's refusal a place in the file. A remedy with flags does not apply there. */
@@ -53,6 +54,10 @@ export function checkSites(
         (first) => `site '${first}' is already the hub; a cluster has only one`,
         refuse,
       );
+    if (parsed.internet_through?.value === 'hub' && (hub?.value || standby_hub?.value))
+      attempt(parsed.internet_through.at, refuse, () => {
+        throw hubRefusal(name.value, !hub?.value);
+      });
     const empty: SiteSpec = {
       name: '',
       hub: hubs.get('hub') === name.value,
@@ -194,10 +199,12 @@ function checkReferences({ sites = [], peers, services }: ParsedFile, refuse: Re
 }
 
 const hasLinkRoute = ({ routes, narrowed }: ParsedService, link: Link): boolean =>
-  narrowed ||
+  (narrowed && !isToInternet(link)) ||
   routes.some(
     (route) =>
-      route.dest_site?.value === link.dest_site_id &&
+      (isToInternet(link)
+        ? route.dest_cidr?.value?.endsWith('/0') && route.priority?.value === 0
+        : route.dest_site?.value === link.dest_site_id) &&
       !(route.source_cidr ?? route.source_site ?? route.protocol ?? route.ports),
   );
 
@@ -207,16 +214,17 @@ function asLink(service: ParsedService, link: Link): ParsedService {
   const omitted = Object.entries(linkDefaults(link, service.target_peer.value)).filter(
     ([field]) => service[field as keyof ReturnType<typeof linkDefaults>].at === at,
   );
-  const route = {
+  const own = linkRoutes(link).map(({ priority, dest_cidr, dest_site }) => ({
     at,
     complete: true,
-    priority: { value: linkRoute(link).priority, at },
-    dest_site: { value: link.dest_site_id, at },
-  };
+    priority: { value: priority, at },
+    ...(dest_cidr && { dest_cidr: { value: dest_cidr, at } }),
+    ...(dest_site && { dest_site: { value: dest_site, at } }),
+  }));
   return {
     ...service,
     ...Object.fromEntries(omitted.map(([field, value]) => [field, { value, at }])),
-    routes: hasLinkRoute(service, link) ? service.routes : [...service.routes, route],
+    routes: hasLinkRoute(service, link) ? service.routes : [...service.routes, ...own],
   };
 }
 
@@ -231,7 +239,7 @@ export function withLinkDefaults(
       hasEndsOf(link, { source_peer: one.source_peer.value, target_peer: one.target_peer.value }),
     );
     const routed = between.filter((one) => hasLinkRoute(one, link));
-    const named = between.filter(({ name }) => name.value === connectionName(link.entry, link.to));
+    const named = between.filter(({ name }) => name.value === linkName(link));
     for (const service of routed.length > 0 ? routed : named) links.set(service, asLink(service, link));
   }
   return services.map((service) => links.get(service) ?? service);

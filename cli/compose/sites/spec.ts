@@ -1,18 +1,21 @@
 /** Presents the sites of cluster.yaml to the agent's rules in projections/sites, so that a plan has an effect before its peers have joined. Pure. */
 
 import {
-  CONNECTION_SETTINGS,
   connectionName,
   connectionPriority,
+  connectionSettings,
+  farName,
+  INTERNET_DESTINATIONS,
+  isInternetRoute,
 } from '../../../projections/sites/connections.ts';
 import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
-import { connectionsAmong, relaysOf } from '../../../projections/sites/table.ts';
+import { connectionsAmong, isToInternet, relaysOf } from '../../../projections/sites/table.ts';
 import type { Connection, SiteLayout, SitesView } from '../../../projections/views.ts';
 import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
-import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
+import { ALL_SITES, INTERNET } from '../../../src/vocabulary/sites.ts';
 import { hasSite, type Sides } from '../../text/route-sides.ts';
 import { type PeerSpec, type RouteSpec, type ServiceSpec, type SiteSpec, settingsFrom } from '../spec.ts';
 
@@ -34,7 +37,8 @@ export function layoutOf(sites: readonly Place[]): SiteLayout | undefined {
 
 /** Names stand for the ids of sites and peers. */
 export function viewOf(sites: readonly SiteSpec[]): SitesView {
-  const all = sites.map(({ name, shared_address, gateways, networks }) => ({
+  const all = sites.map(({ name, shared_address, gateways, networks, internet_through }) => ({
+    ...(internet_through && { internet_through }),
     id: name as SiteId,
     name,
     shared_address,
@@ -121,8 +125,24 @@ export const linkRoute = ({
   dest_site: dest_site_id,
 });
 
+export const linkRoutes = (link: Link): readonly RouteSpec[] =>
+  isToInternet(link)
+    ? INTERNET_DESTINATIONS.map((dest_cidr) => ({
+        priority: connectionPriority(link),
+        source_cidr: null,
+        dest_cidr,
+      }))
+    : [linkRoute(link)];
+
+export const linkName = (link: Link): string =>
+  connectionName(link.entry, farName(link, { nameOf: (name) => name }));
+
 export const isLinkRoute = (route: RouteSpec, destination: string): boolean =>
-  route.dest_site === destination && (route.source_cidr ?? route.source_site) == null && !isNarrowed(route);
+  destination === INTERNET
+    ? isInternetRoute(route)
+    : route.dest_site === destination &&
+      (route.source_cidr ?? route.source_site) == null &&
+      !isNarrowed(route);
 
 type Ends = Pick<ServiceSpec, 'source_peer' | 'target_peer'>;
 
@@ -131,7 +151,9 @@ export const hasEndsOf = (link: Link, service: Ends): boolean =>
 
 export const servesLink = (link: Link, service: Ends & Pick<ServiceSpec, 'routes' | 'narrowed'>): boolean =>
   hasEndsOf(link, service) &&
-  (service.narrowed ?? service.routes.some((route) => isLinkRoute(route, link.dest_site_id)));
+  (service.narrowed
+    ? !isToInternet(link)
+    : service.routes.some((route) => isLinkRoute(route, link.dest_site_id)));
 
 export function withNarrowing<Service extends ServiceSpec>(
   service: Service,
@@ -142,19 +164,19 @@ export function withNarrowing<Service extends ServiceSpec>(
 }
 
 /** The settings of a link where the file gives none. */
-export const linkDefaults = ({ exits, relays }: Link, target_peer = exits[0] ?? '') => ({
-  ...CONNECTION_SETTINGS,
+export const linkDefaults = (link: Link, target_peer = link.exits[0] ?? '') => ({
+  ...connectionSettings(link),
   target_peer,
-  fallback_peers: [...exits, ...relays].filter((exit) => exit !== target_peer),
+  fallback_peers: [...link.exits, ...link.relays].filter((exit) => exit !== target_peer),
 });
 
 /** The service that the agent would create. */
 export const linkService = (link: Link): ServiceSpec => ({
   ...settingsFrom(() => undefined),
   ...linkDefaults(link),
-  name: connectionName(link.entry, link.to),
+  name: linkName(link),
   source_peer: link.entry,
-  routes: [linkRoute(link)],
+  routes: linkRoutes(link),
 });
 
 /** The overlaps that need `covers`, each with the site that should have the key. */

@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { networksEverNamed } from '../../../projections/history/named-networks.ts';
 import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
+import { isToInternet } from '../../../projections/sites/table.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
@@ -40,7 +41,7 @@ export function sitePresenter(context: ApiContext): (site: SiteView) => Static<t
   const { views, identity } = context;
   const [configured, nowOf] = [configuredSites(views), servicesNow(context)];
   const ownLinks = Map.groupBy(
-    connectionsIn(views).filter(({ entry }) => entry === identity.peerId),
+    connectionsIn(views).filter((one) => one.entry === identity.peerId && !isToInternet(one)),
     ({ to }) => to,
   );
   return (view) => {
@@ -74,7 +75,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   }
 
   /** A limited member can send only `joinSite`, which judges its rights itself. */
-  function change<Result>(
+  async function change<Result>(
     request: FastifyRequest,
     decide: (transaction: Transaction, at: DecisionContext) => Work<Result>,
     {
@@ -83,13 +84,16 @@ export function siteEndpoints(app: App, context: ApiContext): void {
       readonly namedIn?: (after: Views, result: Result) => readonly AnyNewEvent[];
     } = {},
   ) {
-    return executor.executeInSlices(commandOf(request), function* (now, at) {
+    const outcome = await executor.executeInSlices(commandOf(request), function* (now, at) {
       requireFull(now, at, 'may not change sites');
       const transaction = transactionOn(now);
       const result = yield* changingSites(transaction, at, (inner) => decide(inner, at));
       const named = namedIn?.(transaction.views, result) ?? [];
       return { events: transaction.events, named, result, isAuthorized: true };
     });
+    // The caller reads the status next, to learn whether this host's firewall is in the way.
+    await context.internetExit?.look();
+    return outcome;
   }
 
   app.get('/v1/sites', listed);

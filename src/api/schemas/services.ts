@@ -74,7 +74,13 @@ export const Service = Type.Object(
     interface_ipv6_cidr: Nullable(CidrText),
     connects: Type.Optional(
       Type.Object(
-        { site_id: SiteIdField, to_site_id: SiteIdField },
+        {
+          site_id: SiteIdField,
+          to_site_id: SiteIdField,
+          to_internet: Type.Optional(
+            Type.Literal(true, { description: "It carries the site's internet traffic to the hub." }),
+          ),
+        },
         {
           ...strict,
           description:

@@ -1,7 +1,8 @@
 /** Gives a connection the ID of a service, and with it the settings, the added routes and the history of that service. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { connectionName } from '../../../projections/sites/connections.ts';
+import { connectionName, farName } from '../../../projections/sites/connections.ts';
+import { farEndOf, isToInternet } from '../../../projections/sites/table.ts';
 import type { Connection, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 
 /**
@@ -10,11 +11,11 @@ import type { Connection, RouteView, ServiceView, Views } from '../../../project
  */
 export function bindingEvents(
   views: Views,
-  { entry, from, to }: Pick<Connection, 'entry' | 'from' | 'to'>,
+  one: Connection,
   { id: entity, name, source_peer_id }: ServiceView,
   routes: readonly RouteView[],
 ): readonly AnyNewEvent[] {
-  const kept = routes.map((route) => ({
+  const kept = (isToInternet(one) ? [] : routes).map((route) => ({
     key: route.key,
     number: route.id,
     source_cidr: route.source_cidr,
@@ -23,8 +24,9 @@ export function bindingEvents(
     ports: route.ports ?? null,
     include_local: route.include_local ?? true,
   }));
-  const isChosen = name !== connectionName(views.peers.get(source_peer_id)?.name, views.sites().nameOf(to));
-  const data = { gateway_id: entry, site_id: from, to_site_id: to, routes: kept };
+  const isChosen =
+    name !== connectionName(views.peers.get(source_peer_id)?.name, farName(one, views.sites()));
+  const data = { gateway_id: one.entry, site_id: one.from, to_site_id: farEndOf(one), routes: kept };
   return [
     { type: 'service.connection_set', entity, data },
     ...(isChosen ? [{ type: 'service.updated', entity, data: { name } } as const] : []),

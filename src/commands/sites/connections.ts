@@ -6,7 +6,7 @@
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { takesWholeSite } from '../../../projections/sites/stored-connections.ts';
-import { branchOf, connectionsAmong } from '../../../projections/sites/table.ts';
+import { branchOf, connectionsAmong, farEndOf, isToInternet } from '../../../projections/sites/table.ts';
 import type { Connected, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import { newRouteKey } from '../../vocabulary/ids.ts';
@@ -23,6 +23,7 @@ import { decideAddRoutes } from '../routes.ts';
 import { decideCreateService, decideUpdateService, type ServiceChange } from '../services.ts';
 import { type Transaction, transactionOn } from '../staged-views.ts';
 import { bindingEvents } from './binding.ts';
+import { internetEvents } from './internet.ts';
 import { RETIRED, retirementEvents } from './retirement.ts';
 
 /** Deletes the route, or its service if that has nothing else to carry. */
@@ -50,7 +51,9 @@ function* dropOneWayRoutes(transaction: Transaction, { entry, to, dest_site_id }
 }
 
 /** The connection between the same two sites, or else the one that served the same branch and direction before the hub moved. */
-function predecessorOf(one: Connected, known: readonly Connected[]): Connected | undefined {
+function predecessorOf(one: Connected, all: readonly Connected[]): Connected | undefined {
+  const known = all.filter((other) => isToInternet(other) === isToInternet(one));
+  if (isToInternet(one)) return known.find(({ from }) => from === one.from);
   const isToHub = ({ dest_site_id }: Connected): boolean => dest_site_id === ALL_SITES;
   return (
     known.find(
@@ -128,7 +131,7 @@ export function* carrySettingsOver(transaction: Transaction, context: DecisionCo
     yield;
     // An adopted service has settings of its own.
     if (views.stored.records().get(one.service.id)?.binding) continue;
-    const replaced = [...ended].find(({ from, to }) => from === one.from && to === one.to);
+    const replaced = [...ended].find((other) => other.from === one.from && farEndOf(other) === farEndOf(one));
     const old = replaced ?? predecessorOf(one, known);
     if (replaced && ended.delete(replaced))
       events.push(...bindingEvents(base, one, replaced.service, replaced.routes));
@@ -160,6 +163,7 @@ export function* changingSites<Result>(
     yield* add([RETIRED]);
   }
   yield* carrySettingsOver(transaction, context);
+  yield* add(internetEvents(base, views));
   yield* outer.add(transaction.events);
   return result;
 }

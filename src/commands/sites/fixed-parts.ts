@@ -2,21 +2,21 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { connectionOf, takesWholeSite } from '../../../projections/sites/stored-connections.ts';
-import { branchOf } from '../../../projections/sites/table.ts';
+import { branchOf, isToInternet } from '../../../projections/sites/table.ts';
 import type { Connected, RouteView, ServiceView, Views } from '../../../projections/views.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
-import { ALL_SITES } from '../../vocabulary/sites.ts';
+import { ALL_SITES, INTERNET } from '../../vocabulary/sites.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { bindingEvents } from './binding.ts';
 
 const nameOf = (views: Views, site: string): string => views.sites().nameOf(site) ?? site;
 const wordOf = (views: Views, site: string): string =>
-  site === ALL_SITES ? site : shellWord(nameOf(views, site));
+  site === ALL_SITES ? site : site === INTERNET ? 'internet' : shellWord(nameOf(views, site));
 
-const refusal = (views: Views, { service, from, to }: Connected, what: string, remedy: string) =>
+const refusal = (views: Views, one: Connected, what: string, remedy: string) =>
   new ArcticError(
     'INVALID_REQUEST',
-    `cannot ${what} service ${service.name}: it is the connection from site ${nameOf(views, from)} to site ${nameOf(views, to)}. Nothing was changed. ${remedy}`,
+    `cannot ${what} service ${one.service.name}: it is the connection from site ${nameOf(views, one.from)} to ${isToInternet(one) ? 'the internet' : `site ${nameOf(views, one.to)}`}. Nothing was changed. ${remedy}`,
   );
 
 /** The hub also passes on the traffic of the other sites. */
@@ -28,11 +28,13 @@ function denyCommand(views: Views, { from, dest_site_id }: Connected): string {
 export function refuseDeletingConnection(views: Views, service: ServiceView): void {
   const one = connectionOf(views, service);
   if (one === undefined) return;
-  const ending = !one.is_direct
-    ? `To disconnect the site, run 'arctic sites delete ${wordOf(views, branchOf(one))}'.`
-    : one.from === views.sites().layout?.standby_hub_id
-      ? "To do without the standby hub, run 'arctic sites connect --standby-hub none'."
-      : `To end the direct link, run 'arctic sites unlink ${wordOf(views, one.from)} ${wordOf(views, one.to)}'.`;
+  const ending = isToInternet(one)
+    ? `To use the site's own uplink, run 'arctic sites update ${wordOf(views, one.from)} --internet-through uplink'.`
+    : !one.is_direct
+      ? `To disconnect the site, run 'arctic sites delete ${wordOf(views, branchOf(one))}'.`
+      : one.from === views.sites().layout?.standby_hub_id
+        ? "To do without the standby hub, run 'arctic sites connect --standby-hub none'."
+        : `To end the direct link, run 'arctic sites unlink ${wordOf(views, one.from)} ${wordOf(views, one.to)}'.`;
   throw refusal(views, one, 'delete', `To deny its traffic, run '${denyCommand(views, one)}'. ${ending}`);
 }
 

@@ -1,6 +1,11 @@
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { connectionsIn, isAdoptable } from '../../../projections/sites/stored-connections.ts';
-import { connectionKey, connectionsAmong, networksReached } from '../../../projections/sites/table.ts';
+import {
+  connectionKey,
+  connectionsAmong,
+  isToInternet,
+  networksReached,
+} from '../../../projections/sites/table.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
@@ -56,7 +61,7 @@ function* adoptPeers(transaction: Transaction, context: DecisionContext): Work {
 function* adoptServices({ base, views, add }: Transaction, context: DecisionContext): Work {
   const present = new Set(connectionsIn(base).map(connectionKey));
   const begun = connectionsAmong(views.sites()).filter(
-    (one) => !one.is_direct && !present.has(connectionKey(one)),
+    (one) => !one.is_direct && !isToInternet(one) && !present.has(connectionKey(one)),
   );
   const byEntry = Map.groupBy(views.services.list(), ({ source_peer_id }) => source_peer_id);
   for (const connection of begun) {

@@ -45,6 +45,21 @@ export const FIREWALL_OBSTRUCTS: Condition = {
     })),
 };
 
+export const INTERNET_BLOCKED: Condition = {
+  code: 'host-firewall-blocks-internet',
+  severity: 'warning',
+  area: 'kernel',
+  summary:
+    "The firewall of the hub or its standby drops the internet traffic of the sites with '--internet-through hub'.",
+  symptoms: ['Connection timeout'],
+  detect: ({ internetExit }) =>
+    internetExit?.obstacles.map(({ table, chain, program, steps }) => ({
+      subject: `${table} ${chain}`,
+      text: `${some(internetExit.sites)} cannot reach the internet through this host: ${program ?? `the chain ${chain} of table ${table}`} drops the traffic from the tunnels to the uplink.`,
+      steps,
+    })),
+};
+
 export const LAN_CLOSED: Condition = {
   code: 'host-firewall-closes-lan',
   severity: 'info',

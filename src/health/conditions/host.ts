@@ -7,6 +7,7 @@ import {
   FIREWALL_OBSTRUCTS,
   FLOWTABLE,
   FORWARD_RULES_BYPASSED,
+  INTERNET_BLOCKED,
   LAN_CLOSED,
   TRANSLATION_MISSED,
 } from './forward-rules.ts';
@@ -332,6 +333,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
       })),
   },
   FIREWALL_OBSTRUCTS,
+  INTERNET_BLOCKED,
   LAN_CLOSED,
   FLOWTABLE,
   FORWARD_RULES_BYPASSED,

@@ -57,7 +57,7 @@ function walkInput(host: Host, crossing: Crossing, applies: boolean, extent: Ext
 }
 
 /** With `apply` the forward rules see the SYN of a connection, and otherwise only the other protocols. */
-function walkForward(host: Host, crossing: Crossing, applies: boolean, extent: Extent): Walk {
+export function walkForward(host: Host, crossing: Crossing, applies: boolean, extent: Extent): Walk {
   const sent = firstPacket(crossing, applies ? 'syn' : 'udp', extent);
   const reply: Packet = {
     ...sent,
@@ -159,7 +159,7 @@ function byChain<T extends { readonly refusal: Refusal | undefined }>(findings: 
   return [...groups.values()];
 }
 
-const obstacle = (
+export const obstacle = (
   { table, chain }: Refusal,
   refuses: FirewallObstacle['refuses'],
   steps: FirewallObstacle['steps'],

@@ -130,6 +130,41 @@ export function forwardLan(
   );
 }
 
+/** Lets the tunnels reach the uplinks, and no other interface. */
+export function forwardInternet(host: Host, refusal: Place, uplinks: readonly Interface[]): readonly Step[] {
+  const text = 'Let the tunnels reach the internet.';
+  const program = programOf(refusal.table);
+  if (program === 'ufw')
+    return [
+      asRoot(
+        text,
+        uplinks.map(({ name }) => `ufw route allow in on arctun+ out on ${shellWord(name)}`).join('; '),
+      ),
+    ];
+  if (program === 'firewalld') {
+    // A policy of firewalld 1 misses an interface that is in its zone only by default.
+    const zones = uplinks.flatMap((link) => {
+      const zone = zoneOf(host, refusal.table, link);
+      return [
+        `--zone=${zone} --change-interface=${shellWord(link.name)}`,
+        `--policy=arctic-internet --add-egress-zone=${zone}`,
+      ];
+    });
+    const policy = ['--add-ingress-zone=arctic', '--set-target=ACCEPT'].map(
+      (one) => `--policy=arctic-internet ${one}`,
+    );
+    return [asRoot(text, permanently(['--new-policy=arctic-internet', ...zones, ...policy]))];
+  }
+  const matches = uplinks.flatMap(({ name }): readonly Match[] => [
+    [`iifname arctun* oifname "${name}"`, `-i arctun+ -o ${shellWord(name)}`],
+    [
+      `iifname "${name}" oifname arctun* ${ESTABLISHED[0]}`,
+      `-i ${shellWord(name)} -o arctun+ ${ESTABLISHED[1]}`,
+    ],
+  ]);
+  return accepting(refusal, matches, undefined, text);
+}
+
 /** The command that opens the agent's ports to the peers. Undefined unless ufw or firewalld manages the table. */
 export function admitPeers(host: Host, { table }: Place, arrival: Interface, ports: readonly Port[]) {
   const names = ports.map(({ port, protocol }) => `${port}/${protocol}`);

@@ -1,6 +1,6 @@
 /** Access rules in words. */
 
-import { type AccessAction, BRANCHES_APART } from '../access.ts';
+import { type AccessAction, BRANCHES_APART, INTERNET_ONLY } from '../access.ts';
 import { type AnyChoice, choiceSuffix } from '../net/route-choice.ts';
 
 export interface WordedRule extends Pick<AnyChoice, 'protocol' | 'ports'> {
@@ -36,5 +36,6 @@ export function ruleNumbersText(numbers: readonly number[]): string {
 /** Why traffic is rejected. */
 export function denialText({ id, key }: { readonly id: number | null; readonly key: string }): string {
   if (key === BRANCHES_APART) return 'branches reach only the hub';
+  if (key === INTERNET_ONLY) return 'no site has this private address';
   return id === null ? 'denied by a new access rule' : `denied by access rule ${id}`;
 }

@@ -39,8 +39,23 @@ t.test(
         'services update paris-hq --bandwidth-limit 5',
         { sites: SITES, services: [between('paris', 'hq', { qos: { bandwidth_limit_mbps: 5 } })] },
       ],
+      [
+        'sites update paris --internet-through hub',
+        { sites: [HQ, { ...PARIS, internet_through: 'hub' }, ROME] },
+      ],
+      [
+        'services update paris-internet --bandwidth-limit 7',
+        {
+          sites: [HQ, { ...PARIS, internet_through: 'hub' }, ROME],
+          services: [between('paris', 'hq', { name: 'paris-internet', qos: { bandwidth_limit_mbps: 7 } })],
+        },
+      ],
       ['sites update paris --gateways paris,twin --shared-address 10.1.0.1', { sites: [HQ, pair, ROME] }],
       ['sites update paris --gateways twin', { sites: [HQ, twin, ROME] }],
+      [
+        'sites update paris --internet-through uplink',
+        { sites: [HQ, { ...twin, internet_through: 'uplink' }, ROME] },
+      ],
       ['sites update rome --networks 10.2.0.0/16', { sites: [HQ, twin, wider] }],
       ['sites update rome --name milan', { sites: [HQ, twin, milan] }],
       ['sites delete milan', { sites: [HQ, twin] }],
@@ -342,4 +357,26 @@ services:
       .errors.map(({ line, column, message }) => `${line}:${column} ${message}`)
       .join('\n'),
   );
+});
+
+t.test('both previews show where the internet traffic of a branch goes', async (t) => {
+  const { apply, run, write } = await cluster(t);
+  await apply({ sites: SITES });
+  const effect = async (line: string) =>
+    JSON.parse((await run(`${line} --json`)).stdout)
+      .effect.changes.map(({ kind, entry, dest_cidr }) => `${kind} ${dest_cidr} at ${entry.name}`)
+      .sort();
+  const behindHub = { sites: [HQ, PARIS, { ...ROME, internet_through: 'hub' }] };
+  const on = await effect('sites update rome --internet-through hub --dry-run');
+  t.ok(on.includes('carried 0.0.0.0/0 at rome') && on.includes('carried ::/0 at rome'), String(on));
+  t.strictSame(await effect(`compose diff ${write(behindHub)}`), on);
+  await apply(behindHub);
+  t.match(await apply(behindHub), 'No changes');
+  const direct = { sites: [HQ, PARIS, { ...ROME, internet_through: 'uplink' }] };
+  const off = await effect('sites update rome --internet-through uplink --dry-run');
+  t.ok(off.includes('unencrypted ::/0 at rome') && off.includes('unencrypted 172.16.0.0/12 at rome'));
+  t.strictSame(await effect(`compose diff ${write(direct)}`), off);
+  t.match(await run(`compose validate ${write({ sites: [{ ...HQ, internet_through: 'hub' }] })}`), {
+    stderr: /it is the hub/,
+  });
 });
