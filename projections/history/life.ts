@@ -226,6 +226,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   const joined = joinedAt(log);
   const periods: Period[] = [];
   const open = new Map<RouteKey, ReadonlyMap<string, Period>>();
+  const reviewed = new Map<RouteKey, readonly unknown[]>();
+  const overlapping = new Map<Cidr, boolean>();
   let newest: Entry[] = [];
   let count = 0;
 
@@ -238,7 +240,21 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   function* review(keys: readonly Iterable<RouteKey>[], network: Cidr, cause: Entry): Work {
     const policy = accessPolicy(fold);
     const shown = new Map(listedRules(fold).map((rule) => [rule.key, rule]));
+    const touches = (cidr: Cidr) => overlapping.getOrInsertComputed(cidr, () => overlaps(cidr, network));
+    const owners = fold
+      .sites()
+      .all.flatMap(({ id, networks }) => networks.filter(touches).map((cidr) => `${id} ${cidr}`))
+      .join();
     for (const key of keys.flatMap((some) => [...some])) {
+      // Each of hundreds of branches has a route to all sites, and few events change its way to this network.
+      const route = fold.routes.get(key);
+      const service =
+        route?.is_derived && route.source_site_id == null && fold.services.get(route.service_id);
+      const inputs =
+        service && policy.rules.length === 0 && isCarried(fold, service) ? [route, service, owners] : [];
+      const isSame = inputs.length > 0 && inputs.every((one, at) => one === reviewed.get(key)?.[at]);
+      reviewed.set(key, inputs);
+      if (isSame) continue;
       const before = open.get(key);
       const now = new Map<string, Period>();
       for (const routed of pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network)))
