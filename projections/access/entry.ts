@@ -10,6 +10,7 @@ import { inside, outside, type Region, regionOf } from '../effect/region.ts';
 import type { SitesView } from '../views.ts';
 import { bitsOfAll, type RuleBox, ruleBoxes, type SourcesOf } from './boxes.ts';
 import { endsIn } from './ends.ts';
+import { TO_SITES } from './internet.ts';
 import type { AccessPolicy, PolicyRule } from './policy.ts';
 
 export interface EntryPolicy {
@@ -74,7 +75,7 @@ export function* divide({ policy, sourcesOf }: EntryPolicy, whole: Region): Work
       .filter(({ rank }) => rank < deny.rank)
       .sort((a, b) => a.rank - b.rank);
     for (const one of yield* shares(overriding, region))
-      parts.push({ region: one.region, rule: one.box.rule });
+      parts.push({ region: one.region, rule: one.box.rule.key === TO_SITES ? undefined : one.box.rule });
     const denied = yield* outside(region, overriding);
     if (denied !== undefined) parts.push({ region: denied, rule: deny.rule });
   }

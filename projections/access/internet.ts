@@ -17,6 +17,9 @@ const PRIVATE = ['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16
 /** Those of Azure and Oracle. The other clouds use private addresses, or link-local ones, which no wide route takes. */
 const METADATA_SERVERS = ['168.63.129.16/32', '192.0.0.192/32'];
 
+/** The key of the exception for the sites' networks. Subtracting those would cut each range into dozens of parts for each network. */
+export const TO_SITES = 'to-sites';
+
 /** Undefined if no site has the setting. The sites' networks and the operators' routes are exceptions to it. */
 export function internetOnlyRule(sites: SitesView): (AccessTerms & { readonly key: string }) | undefined {
   const from = sitesBehindHub(sites).map(({ id }) => id);
@@ -37,7 +40,7 @@ export function* internetOnlyPolicy(
   const rule = internetOnlyRule(sites);
   if (rule === undefined) return;
   const [{ networksOf, sitesOf }, table] = [endsIn(sites), tableOf(sites)];
-  const denied = (rule.to as readonly Cidr[]).filter((cidr) => table.lengthAround(cidr) === undefined);
+  const denied = rule.to as readonly Cidr[];
   for (const [entry, all] of routes()) {
     const site = table.siteOf(entry)?.id;
     if (site === undefined || !rule.from.includes(site)) continue;
@@ -60,16 +63,12 @@ export function* internetOnlyPolicy(
       };
     }
   }
-  yield {
-    ...{ key: rule.key, action: 'deny', protocol: null, ports: null },
+  const clients = {
+    protocol: null,
+    ports: null,
     sources: networksOf(rule.from),
     origins: sitesOf(rule.from),
-    destinations: denied.flatMap(
-      (cidr) =>
-        withoutNetworks(
-          cidr,
-          table.networks.filter((one) => isWithin(one, cidr)),
-        ) as readonly Cidr[],
-    ),
   };
+  yield { ...clients, key: TO_SITES, action: 'allow', destinations: table.networks };
+  yield { ...clients, key: rule.key, action: 'deny', destinations: denied };
 }

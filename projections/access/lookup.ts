@@ -6,6 +6,7 @@ import type { Question } from '../lookup.ts';
 import type { Views } from '../views.ts';
 import { EVERYWHERE } from './ends.ts';
 import { entryPolicy } from './entry.ts';
+import { TO_SITES } from './internet.ts';
 import { listedRules, type ShownRule } from './listing.ts';
 import { accessPolicy, decidingRule, type PolicyRule } from './policy.ts';
 
@@ -59,7 +60,7 @@ export function lookUpAccess(views: Views, entry: PeerId, question: Question): A
   return {
     denied,
     rule: (rule && listed.get(rule.key)) ?? null,
-    overrides: (deny && !denied && listed.get(deny.key)) || null,
+    overrides: (deny && !denied && rule?.key !== TO_SITES && listed.get(deny.key)) || null,
     others: others.slice(0, MAX_OTHERS),
     other_count: others.length,
   };

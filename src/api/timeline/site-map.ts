@@ -3,6 +3,7 @@ import type { Static } from 'typebox';
 import { endsIn } from '../../../projections/access/ends.ts';
 import { listedRules } from '../../../projections/access/listing.ts';
 import type { Views } from '../../../projections/views.ts';
+import { INTERNET_ONLY } from '../../vocabulary/access.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
 import { networkIndex } from '../../vocabulary/net/network-index.ts';
 import { configuredSites, shownLayout } from '../configured-sites.ts';
@@ -12,8 +13,10 @@ import type { TimelineState } from '../schemas/timeline.ts';
 function rulesOf(views: Views, site: string) {
   const { networksOf, sitesOf } = endsIn(views.sites());
   const { overlaps } = networkIndex(networksOf([site as SiteId]));
-  return listedRules(views).filter(({ from, to }) =>
-    [from, to].some((ends) => sitesOf(ends).some((id) => id === site) || networksOf(ends).some(overlaps)),
+  return listedRules(views).filter(({ key, from, to }) =>
+    (key === INTERNET_ONLY ? [from] : [from, to]).some(
+      (ends) => sitesOf(ends).some((id) => id === site) || networksOf(ends).some(overlaps),
+    ),
   );
 }
 

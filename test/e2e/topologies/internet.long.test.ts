@@ -120,6 +120,18 @@ t.test('a branch reaches the internet through the hub', { timeout: 600_000 }, as
   const which = async (to: string) =>
     JSON.parse((await s.arctic('rome', 'which', to, '--json')).stdout).verdict.traffic;
   t.strictSame([await which(INTERNET.ipv6), await which(PRIVATE.ipv4)], ['carried', 'refused']);
+  const routes = Object.values(PRIVATE).map((address) => `${address}/${address.includes(':') ? 128 : 32}`);
+  await s.call(
+    'hq',
+    'POST',
+    `/v1/services/${(await s.call('hq', 'GET', '/v1/sites/rome')).services.find(({ name }) => name === 'rome-internet').id}/routes`,
+    { routes: routes.map((dest_cidr) => ({ priority: 100, dest_cidr })) },
+  );
+  await appearsAs('hq', PRIVATE);
+  for (const number of ['3', '4'])
+    await s.arctic('hq', 'routes', 'delete', '--service', 'rome-internet', number, '--yes');
+  await applied(s.members);
+  t.equal(await seen(client, PRIVATE.ipv4, 'tcp'), undefined, 'a route opens them only while it exists');
   t.equal(line.output().trim(), 'ready', 'nothing is readable');
 
   await appearsAs('rome', INTERNET, 'rome');
