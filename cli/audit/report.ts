@@ -80,7 +80,8 @@ const isIn = (period: Period, ms: number): boolean =>
 
 /** The changes that were made in the period. The reason of a change is a remark on its rows, and has no row of its own. */
 function changeRows(log: LogReader, { withheld }: ImportedHistory, period: Period): readonly Partial<Row>[] {
-  const [changes, names, annotator] = [createChanges(), new ReportNames(), annotatorOf(log)];
+  const changes = createChanges();
+  const [names, annotator] = [new ReportNames(changes.derivedName), annotatorOf(log)];
   const { nameOf } = names;
   const rows: Partial<Row>[] = [];
   changes.exclude(log.forks());

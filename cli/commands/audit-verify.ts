@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { createChanges } from '../../projections/history/change.ts';
 import { type AuditFilter, isWhole } from '../../src/audit/format.ts';
 import { checkReport } from '../../src/audit/report-check.ts';
 import { boundMs } from '../../src/audit/selection.ts';
@@ -61,7 +62,12 @@ async function verifiedReport(
   const rows = await reportRowsOf(path);
   if (typeof rows === 'string')
     return { ...full, path, sound: false, faults: [{ line: 1, what: rows }], faultCount: 1 };
-  const report = await checkReport(rows, { header, pinned, read: () => linesOf(full.path) }, period);
+  const report = await checkReport(
+    rows,
+    { header, pinned, read: () => linesOf(full.path) },
+    period,
+    createChanges(),
+  );
   const { faults, summary } = report;
   const sound = faults.length === 0;
   const complete = sound && (summary !== undefined || (period.since ?? period.until) !== null);

@@ -91,6 +91,14 @@ export function createChanges(): Changes {
       return followed === FOLD_VERSION || UNREAD_BY_FOLD.has(followed);
     },
     nameOf: namesIn(fold),
+    derivedName(id) {
+      if (id.startsWith('rte_'))
+        return fold
+          .connections()
+          .routes.get(id as RouteKey)
+          ?.id.toString();
+      return id.startsWith('svc_') ? fold.connections().byId.get(id as ServiceId)?.service.name : undefined;
+    },
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
     take(written) {
       if (written.stream !== 'config') return NOTHING;

@@ -7,7 +7,14 @@ import { hasUnknownWords, narrateAsReleased } from '../../events/old-formats/rep
 import { signatureBytes } from '../../events/proof/ed25519.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { narrate } from '../../events/text/narration.ts';
-import { type AuditFilter, type EventBody, type HeaderLine, splitLink, type Words } from './format.ts';
+import {
+  type AuditFilter,
+  type ChangeReader,
+  type EventBody,
+  type HeaderLine,
+  splitLink,
+  type Words,
+} from './format.ts';
 import { createAuditKeys } from './keys.ts';
 import { parseLine } from './line.ts';
 import { MARK } from './report.ts';
@@ -17,6 +24,7 @@ import { eventRow, inert, isRefusal, REPORT_COLUMNS, ReportNames, type Row, word
 import { Annotations, readSummary, SUMMARY_TYPE, type Summary } from './report-summary.ts';
 import { createAuditRows } from './rows.ts';
 import type { AuditFault } from './verify.ts';
+import { forksIn } from './verify.ts';
 
 export interface ReportVerdict {
   readonly faults: readonly AuditFault[];
@@ -52,6 +60,7 @@ export async function checkReport(
   given: Iterable<ReadRow>,
   full: FullExport,
   period: Pick<AuditFilter, 'since' | 'until'>,
+  changes: ChangeReader,
 ): Promise<ReportVerdict> {
   const faults: AuditFault[] = [];
   const open = new Map<string, Numbered>();
@@ -78,7 +87,8 @@ export async function checkReport(
 
   const rows = open.size;
   const demand = createDemand(summary, period);
-  const names = new ReportNames();
+  changes.exclude(forksIn(full.header));
+  const names = new ReportNames(changes.derivedName);
   /** A report of 1.7 took names from refused events too. */
   const released = new ReportNames();
   for await (const event of eventsOf(full.read())) {
@@ -99,8 +109,10 @@ export async function checkReport(
       if (WITHHELD.includes(open.get(event)?.row.Type ?? '') && open.delete(event)) unconfirmed += 1;
       continue;
     }
-    if (event.content !== undefined)
+    if (event.content !== undefined) {
+      changes.take(event.content.body);
       for (const one of [names, released]) one.follow(event.content.body, event.content.change);
+    }
     const found = open.get(event.hash);
     open.delete(event.hash);
     const rowOf = (nameOf: NameOf, tell: typeof narrate) =>

@@ -89,6 +89,13 @@ export class ReportNames {
   /** Of the names that peers and the other credentials have had. */
   readonly #shapes = new Set<string>();
 
+  readonly #derived: NameOf;
+
+  /** @param derived in the state after the events so far */
+  constructor(derived: NameOf = () => undefined) {
+    this.#derived = derived;
+  }
+
   /** First pass over the events. */
   foresee({ type, entity, data }: Pick<StoredEvent, 'type' | 'entity' | 'data'>): void {
     if (!NAMING_TYPES.includes(type) || this.#first.has(entity)) return;
@@ -99,7 +106,7 @@ export class ReportNames {
   follow({ type, entity, origin, data }: EventBody, change: FieldChange): void {
     const after: { readonly id?: unknown; readonly name?: unknown; readonly site?: unknown } =
       change.after ?? {};
-    const name = entity.startsWith('rte_') ? after.id : after.name;
+    const name = this.#derived(entity) ?? (entity.startsWith('rte_') ? after.id : after.name);
     if (name != null) this.#current.set(entity, String(name));
     if (type === 'credential.created' && data['shared'] === true)
       this.#defaults.set(entity, bootstrapName(this.nameOf(origin) ?? origin));
@@ -109,7 +116,8 @@ export class ReportNames {
     if (own) this.#shapes.add(shapeOf(own));
   }
 
-  readonly givenName: NameOf = (id) => this.#current.get(id) ?? this.#first.get(id) ?? this.#defaults.get(id);
+  readonly givenName: NameOf = (id) =>
+    this.#derived(id) ?? this.#current.get(id) ?? this.#first.get(id) ?? this.#defaults.get(id);
   /** Only a site's name that imitates another one says whose it is. */
   readonly nameOf: NameOf = (id) => {
     const [name, site] = [this.givenName(id), this.#sites.get(id)];

@@ -40,7 +40,7 @@ export function* exportReport(
   const { filter, exportedAtMs } = options;
   const head = log.head;
   const extent = createExtent(log, changes, options);
-  const names = new ReportNames();
+  const names = new ReportNames(changes.derivedName);
   const { nameOf } = names;
   const annotations = new Annotations();
   const annotation = (row: Partial<Row>): string => {

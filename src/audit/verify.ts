@@ -464,7 +464,8 @@ class Verifier implements AuditVerifier {
   }
 }
 
-const forksIn = ({ forks = {} }: HeaderLine): Forks => new Map(Object.entries(forks) as [PeerId, number][]);
+export const forksIn = ({ forks = {} }: HeaderLine): Forks =>
+  new Map(Object.entries(forks) as [PeerId, number][]);
 
 /** The cells an export would write beside a record. */
 const cellsOf = (parsed: Parsed): string =>

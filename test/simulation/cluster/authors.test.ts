@@ -1,4 +1,5 @@
 /** The history names the person who decided. */
+import { readFileSync } from 'node:fs';
 import t from 'tap';
 import { createContext } from '../../../cli/client/session.ts';
 import { GLOBAL_FLAGS } from '../../../cli/parse/global-flags.ts';
@@ -48,7 +49,12 @@ const said = await withSimulatedCluster(plan, 1, async (cluster, world) => {
     await context.close();
     return { text, names: listed.filter(({ site }) => site === null).map((one) => one.name) };
   }
+  const [report, full] = ['report.csv', 'full.csv'].map((name) => `${world.host('hq').directory}/${name}`);
+  await hq(`audit export --annotate --file ${report}`);
+  await hq(`audit export --format csv --file ${full}`);
   return {
+    report: readFileSync(report, 'utf8'),
+    verified: await json(`audit verify ${report} --against ${full}`),
     access: (await json('history 10.91.1.0/24')).access,
     text: await hq('history 10.91.1.0/24'),
     later: (await json('history 10.0.50.0/24')).access,
@@ -70,6 +76,12 @@ t.test("a branch's access names the person who invited it, and their reason", as
     said.later.map(({ opened, invited }) => [opened.actor_name, invited]),
     [['hq-admin', undefined]],
   );
+});
+
+t.test('an audit report names the connections, and a full export confirms it', async (t) => {
+  t.match(said.report, /service hq-branch-1/);
+  t.notMatch(said.report, /service svc_/);
+  t.match(said.verified, { sound: true });
 });
 
 t.test('a derived row takes the event that caused it', async (t) => {
