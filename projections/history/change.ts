@@ -64,6 +64,19 @@ export function applyChange(fold: Fold, event: StoredEvent): Change {
   return differing(before, viewOf(fold, event));
 }
 
+const connectionNameIn = (fold: Fold, id: string): string | undefined =>
+  fold.connections().byId.get(id as ServiceId)?.service.name ??
+  fold
+    .connections()
+    .routes.get(id as RouteKey)
+    ?.id.toString();
+
+const ENDING = ['site.deleted', 'site.settings_set', 'peer.left', 'peer.removed', ...LAYOUT_TYPES];
+
+const mayEndConnections = (fold: Fold, { type, entity }: WrittenEvent): boolean =>
+  ENDING.includes(type) ||
+  (type === 'peer.site_set' && fold.peers.get(entity as PeerId)?.site_id !== undefined);
+
 /**
  * Folds events in the order of a log and tells of each what it changed. An event that lost a conflict changed nothing, and
  * one that brings a number or a set-aside peer into play shows that; so both sides are read from the views. Memory is that
@@ -76,6 +89,7 @@ export function createChanges(): Changes {
   const fold = new Fold();
   let excluded: Forks = new Map();
   let followed = FOLD_VERSION;
+  const formerNames = new Map<string, string | undefined>();
   return {
     get version() {
       return excluded.size === 0 ? FOLD_VERSION : FOLD_VERSION + 1;
@@ -91,14 +105,8 @@ export function createChanges(): Changes {
       return followed === FOLD_VERSION || UNREAD_BY_FOLD.has(followed);
     },
     nameOf: namesIn(fold),
-    derivedName(id) {
-      if (id.startsWith('rte_'))
-        return fold
-          .connections()
-          .routes.get(id as RouteKey)
-          ?.id.toString();
-      return id.startsWith('svc_') ? fold.connections().byId.get(id as ServiceId)?.service.name : undefined;
-    },
+    derivedName: (id) =>
+      /^(svc|rte)_/.test(id) ? (connectionNameIn(fold, id) ?? formerNames.get(id)) : undefined,
     members: () => fold.peers.list().flatMap(({ id, membership }) => (membership === 'member' ? [id] : [])),
     take(written) {
       if (written.stream !== 'config') return NOTHING;
@@ -110,6 +118,9 @@ export function createChanges(): Changes {
         written.seq < (excluded.get(written.origin) ?? Number.POSITIVE_INFINITY);
       if (!counts) return viewOf(fold, written) === undefined ? NOTHING : { before: {}, after: {} };
       const type = isUnreadBy(followed, written) ? 'newer' : written.type;
+      if (mayEndConnections(fold, written))
+        for (const id of [...fold.connections().byId.keys(), ...fold.connections().routes.keys()])
+          formerNames.set(id, connectionNameIn(fold, id));
       const change = applyChange(fold, { ...written, type } as unknown as StoredEvent);
       if (fold.roles().refuses(written)) return { before: {}, after: { refused: true } };
       return followed === FOLD_OF_1_4 ? asIn14(change, written) : change;

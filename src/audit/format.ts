@@ -289,7 +289,7 @@ export interface ChangeReader {
   readonly forks: Forks;
   /** The names and the members after the events so far. */
   readonly nameOf: NameOf;
-  /** Of a connection between sites, or its route's number. No event gives those. */
+  /** Of a connection between sites, also of a former one, or its route's number. No event gives those. */
   readonly derivedName: NameOf;
   members(): readonly PeerId[];
   take(event: EventBody): { readonly before: object | null; readonly after: object | null };

@@ -106,7 +106,7 @@ export class ReportNames {
   follow({ type, entity, origin, data }: EventBody, change: FieldChange): void {
     const after: { readonly id?: unknown; readonly name?: unknown; readonly site?: unknown } =
       change.after ?? {};
-    const name = this.#derived(entity) ?? (entity.startsWith('rte_') ? after.id : after.name);
+    const name = entity.startsWith('rte_') ? after.id : after.name;
     if (name != null) this.#current.set(entity, String(name));
     if (type === 'credential.created' && data['shared'] === true)
       this.#defaults.set(entity, bootstrapName(this.nameOf(origin) ?? origin));
