@@ -6,8 +6,10 @@ import { createSites, within } from './site.ts';
 const INTERNET = { ipv4: '203.0.113.9', ipv6: '2001:db8:77::9' };
 /** No site has them, and every uplink leads there. */
 const PRIVATE = { ipv4: '10.77.0.9', ipv6: 'fd77::9' };
+/** A route opens these. They stay protected after it is deleted, as with any service. */
+const ROUTED = { ipv4: '10.78.0.9', ipv6: 'fd78::9' };
 const FAMILIES = ['ipv4', 'ipv6'] as const;
-const ADDRESSES = [INTERNET, PRIVATE].flatMap(Object.values);
+const ADDRESSES = [INTERNET, PRIVATE, ROUTED].flatMap(Object.values);
 
 /** Answers TCP and UDP with the client's address, and prints the sender of each ping. */
 const SERVER = `
@@ -120,18 +122,14 @@ t.test('a branch reaches the internet through the hub', { timeout: 600_000 }, as
   const which = async (to: string) =>
     JSON.parse((await s.arctic('rome', 'which', to, '--json')).stdout).verdict.traffic;
   t.strictSame([await which(INTERNET.ipv6), await which(PRIVATE.ipv4)], ['carried', 'refused']);
-  const routes = Object.values(PRIVATE).map((address) => `${address}/${address.includes(':') ? 128 : 32}`);
-  await s.call(
-    'hq',
-    'POST',
-    `/v1/services/${(await s.call('hq', 'GET', '/v1/sites/rome')).services.find(({ name }) => name === 'rome-internet').id}/routes`,
-    { routes: routes.map((dest_cidr) => ({ priority: 100, dest_cidr })) },
-  );
-  await appearsAs('hq', PRIVATE);
-  for (const number of ['3', '4'])
-    await s.arctic('hq', 'routes', 'delete', '--service', 'rome-internet', number, '--yes');
+  const route = (...argv: string[]) =>
+    s.arctic('hq', 'routes', ...argv, '--service', 'rome-internet', '--yes');
+  for (const cidr of [`${ROUTED.ipv4}/32`, `${ROUTED.ipv6}/128`])
+    t.match(await route('add', '--dest-cidr', cidr), { code: 0 });
+  await appearsAs('hq', ROUTED);
+  for (const number of ['3', '4']) t.match(await route('delete', number), { code: 0 });
   await applied(s.members);
-  t.equal(await seen(client, PRIVATE.ipv4, 'tcp'), undefined, 'a route opens them only while it exists');
+  t.equal(await seen(client, ROUTED.ipv4, 'tcp'), undefined, 'a route opens them only while it exists');
   t.equal(line.output().trim(), 'ready', 'nothing is readable');
 
   await appearsAs('rome', INTERNET, 'rome');
