@@ -83,6 +83,11 @@ t.test(`a rolling upgrade from ${LAST_RELEASE}`, { timeout: 1_800_000 }, async (
   await onAll((machine) =>
     eventually('it has all changes', () => machine.sh('arctic routes list | grep 198.51')),
   );
+  const services = async (flags = '') =>
+    JSON.parse(await hq.sh(`arctic services list ${flags} --json`))
+      .map(({ name, id }) => `${name} ${id}`)
+      .sort();
+  const stored = await services();
   note('the sites are connected');
 
   const addressOf = (site: Site) => lab.host(lanHostOf(SITES, site)).address.ipv4;
@@ -202,6 +207,8 @@ t.test(`a rolling upgrade from ${LAST_RELEASE}`, { timeout: 1_800_000 }, async (
     '/usr/lib/systemd/system/arctic.service',
     'only the link that enables the packaged unit is left of the tarball',
   );
+  await eventually('the stored services are retired', async () => (await services()).length === 1, 60_000);
+  t.strictSame(await services('--all'), stored, 'the connections keep their names and IDs');
   const hubPid = await agentPid(hq);
   t.match(await hq.attempt(`${APT} ${RELEASED.deb}`), { code: 100, stdout: /does not support downgrades/ });
   t.strictSame([await agentPid(hq), await hq.sh('dpkg --verify arctic')], [hubPid, '']);
