@@ -83,7 +83,7 @@ export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
 
   function* routesByTunnel(captured: RouteTable): Work<ReadonlyMap<string, EngineRoutes>> {
     const tables = new Map<string, EngineRoutes[number][]>();
-    for (const { family, source_length, dest_length, narrowed, blocks } of captured) {
+    for (const { family, source_length, dest_length, narrowed, site_length, blocks } of captured) {
       const byTunnel = new Map<string, Block[]>();
       for (const block of blocks)
         for (const [tunnel, rows] of shares.get(block) ?? (yield* split(block)))
@@ -95,6 +95,7 @@ export function createTunnelConfig(endpointOf: EndpointOf, pathsOf?: PathsOf) {
           source_length,
           dest_length,
           ...(narrowed && { narrowed }),
+          ...(site_length !== undefined && { site_length }),
           blocks: own,
           size,
         });
