@@ -12,7 +12,7 @@ export interface PolicyRule extends Pick<AccessTerms, 'action' | 'protocol' | 'p
 }
 
 export interface AccessPolicy {
-  /** The first rule that matches decides: the operators' `allow`, their `deny`, and then the derived rules. */
+  /** The first rule that matches decides: the operators' `allow`, their `deny`, and then the derived rules. But see `withoutExceptions`. */
   readonly rules: readonly PolicyRule[];
   /** The networks of all sites. */
   readonly listed: readonly Cidr[];

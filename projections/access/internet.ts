@@ -72,3 +72,18 @@ export function* internetOnlyPolicy(
   yield { ...clients, key: TO_SITES, action: 'allow', destinations: table.networks };
   yield { ...clients, key: rule.key, action: 'deny', destinations: denied };
 }
+
+/** The part of the rule that has no exception. It precedes an `allow` to `all` or `internet`, which would open the hub's guests by accident. */
+export function withoutExceptions(policy: readonly PolicyRule[]): readonly PolicyRule[] {
+  const opened = policy.flatMap(({ action, destinations }) => (action === 'allow' ? destinations : []));
+  const rest = (cidr: Cidr) =>
+    opened.some((one) => isWithin(cidr, one))
+      ? []
+      : (withoutNetworks(
+          cidr,
+          opened.filter((one) => isWithin(one, cidr)),
+        ) as readonly Cidr[]);
+  return policy
+    .filter(({ action }) => action === 'deny')
+    .map((rule) => ({ ...rule, destinations: rule.destinations.flatMap(rest) }));
+}

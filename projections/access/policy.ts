@@ -14,7 +14,7 @@ import { sitesBehindHub } from '../sites/table.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
 import type { AccessPolicy, PolicyRule } from './contract.ts';
 import { endsIn } from './ends.ts';
-import { internetOnlyPolicy } from './internet.ts';
+import { internetOnlyPolicy, withoutExceptions } from './internet.ts';
 
 export type { AccessPolicy, PolicyRule };
 
@@ -73,12 +73,19 @@ export function policyOf(input: PolicyInput): AccessPolicy {
   const stored = input.rules.map(resolve);
   const derived =
     input.sites.layout?.branches_reach === 'hub' ? [...exceptions(input), resolve(KEEP_BRANCHES_APART)] : [];
+  const internetOnly = [...internetOnlyPolicy(input.sites, input.routes)];
+  const isWide = (at: number): boolean =>
+    internetOnly.length > 0 &&
+    ['all', 'internet'].some((group) => input.rules[at]?.to.some((end) => end === group));
+  const wide = stored.filter(({ action }, at) => action === 'allow' && isWide(at));
   return {
     rules: [
-      ...stored.filter(({ action }) => action === 'allow'),
+      ...stored.filter(({ action }, at) => action === 'allow' && !isWide(at)),
+      ...(wide.length > 0 ? withoutExceptions(internetOnly) : []),
+      ...wide,
       ...stored.filter(({ action }) => action === 'deny'),
       ...derived,
-      ...internetOnlyPolicy(input.sites, input.routes),
+      ...internetOnly,
     ],
     listed: input.sites.all.flatMap(({ networks }) => networks),
   };

@@ -2,7 +2,7 @@
 import type { BetweenSites, EffectKind, Fate } from '../../src/vocabulary/effect.ts';
 
 export interface SiteTally {
-  note(kind: EffectKind, entry: string, fates: readonly [before: Fate, after: Fate]): void;
+  note(kind: EffectKind, entry: string, fates: readonly [before: Fate, after: Fate], isToSite: boolean): void;
   /** Without the kinds that also change other traffic. */
   result(): readonly BetweenSites[];
 }
@@ -14,8 +14,9 @@ export function tallySites(sites: ReadonlyMap<string, string | undefined>): Site
   type Site = string | undefined;
   const kinds = new Map<EffectKind, { readonly all: Set<Site>; common: readonly Site[] }>();
   return {
-    note(kind, entry, [before, after]) {
-      const ends = [entry, lastExitOf(after) ?? lastExitOf(before) ?? ''].map((id) => sites.get(id));
+    note(kind, entry, [before, after], isToSite) {
+      const exit = isToSite ? (lastExitOf(after) ?? lastExitOf(before)) : undefined;
+      const ends = [entry, exit ?? ''].map((id) => sites.get(id));
       const tally = kinds.getOrInsert(kind, { all: new Set(), common: ends });
       for (const site of ends) tally.all.add(site);
       tally.common = tally.common.filter((site) => ends.includes(site));

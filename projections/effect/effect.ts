@@ -192,9 +192,10 @@ class Search {
       for (const is of yield* this.#follow(1, entry, start, { ...was, rules: [] })) {
         const routed = [fateOf(was.rules), fateOf(is.rules)] as const;
         if (!is.hasMet || (kindOf(...routed) === undefined) !== (start === undefined)) continue;
+        const isToSite = [was, is].some(({ rules }) => rules[0]?.route.dest_site_id != null);
         for (const [part, before] of yield* underRules(accessOf(0), is.region, routed[0]))
           for (const [piece, after] of yield* underRules(accessOf(1), part, routed[1]))
-            this.#note(entry, piece, was.rules, [before, after]);
+            this.#note(entry, piece, was.rules, [before, after], isToSite);
       }
   }
 
@@ -230,11 +231,17 @@ class Search {
     return delivered.concat(exit === undefined ? onward : yield* this.#follow(side, exit, start, onward));
   }
 
-  #note(entry: string, region: Region, rules: readonly Rule[], [before, after]: Pair<Fate>): void {
+  #note(
+    entry: string,
+    region: Region,
+    rules: readonly Rule[],
+    [before, after]: Pair<Fate>,
+    isToSite: boolean,
+  ): void {
     const kind = kindOf(before, after);
     if (kind === undefined) return;
     this.#observe?.({ kind, region, rules });
-    this.tally.note(kind, entry, [before, after]);
+    this.tally.note(kind, entry, [before, after], isToSite);
     if (this.counts[kind]++ >= this.#limits.changes) return;
     const { box, holes } = region;
     const first = holes.items.slice(0, this.#limits.exceptions).map((hole) => intersection(hole, box));

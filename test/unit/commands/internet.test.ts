@@ -70,6 +70,16 @@ t.test('the hub gets the public addresses, and private ones need a site or a rou
     ['172.20.0.9', '172.21.0.9'].map((to) => fate(views, paris, to)),
     ['paris-hq', 'denied'],
   );
+  for (const to of ['all', 'internet', '172.22.0.0/16'])
+    change({ kind: 'add_access_rule', settings: { action: 'allow', from: ['paris'], to: [to] } });
+  for (const [to, wanted] of Object.entries({
+    ...fates,
+    '172.20.0.9': 'paris-hq',
+    '172.21.0.9': 'denied',
+    '172.22.0.9': 'paris-internet',
+  }))
+    t.equal(fate(views, paris, to), wanted, `${to} with wide allows`);
+  for (const id of ['1', '2', '3']) change({ kind: 'delete_access_rule', id });
   change({ kind: 'delete_route', service: service('paris-hq').id, number: 2 });
   change({ kind: 'add_access_rule', settings: { action: 'deny', from: ['paris'], to: ['internet'] } });
   t.strictSame(
