@@ -5,7 +5,7 @@
 
 import { isInternetRoute } from '../../../projections/sites/connections.ts';
 import { isToInternet } from '../../../projections/sites/table.ts';
-import { INTERNET } from '../../../src/vocabulary/sites.ts';
+import { ALL_SITES, INTERNET } from '../../../src/vocabulary/sites.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { ServiceState } from '../cluster-state.ts';
 import type { Change, ChangeService, PlanRequest, WantedService } from '../plan.ts';
@@ -129,6 +129,19 @@ function plannedConnections(
   });
 }
 
+/** The entry of an exported connection would become a service, and hold all its traffic at the former exit. */
+function refuseLeftovers(wanted: readonly WantedService[], current: readonly ServiceState[]): void {
+  const byName = new Map(current.map((one) => [one.name, one]));
+  for (const { name, routes } of wanted) {
+    const far = byName.get(name)?.connects?.far;
+    if ((far !== INTERNET && far !== ALL_SITES) || !routes.some((route) => isOwn(route, far))) continue;
+    throw configurationFailure(
+      `service '${name}' is a connection to the hub, and this file ends or moves that connection. Nothing was changed. ` +
+        "Remove the entry from 'services'. If the hub moves, you can instead set its target_peer to the new hub.",
+    );
+  }
+}
+
 export function planConnections(
   request: PlanRequest,
   current: readonly ServiceState[],
@@ -171,10 +184,12 @@ export function planConnections(
     );
   }
   const listed = new Set(all.map((one) => one.listed));
+  const wanted = request.services.filter((one) => !listed.has(one) && !one.isConnection);
+  if (!request.isPast && all.length > 0) refuseLeftovers(wanted, current);
   const names = new Set(all.map((one) => one.listed?.name));
   const others = current.filter(({ connects }) => connects === undefined);
   return {
-    wanted: request.services.filter((one) => !listed.has(one) && !one.isConnection),
+    wanted,
     current: others,
     displaced: new Set(others.filter(({ name }) => names.has(name))),
     ...{ changes, implied, warnings },

@@ -376,6 +376,11 @@ t.test('both previews show where the internet traffic of a branch goes', async (
   const off = await effect('sites update rome --internet-through uplink --dry-run');
   t.ok(off.includes('unencrypted ::/0 at rome') && off.includes('unencrypted 172.16.0.0/12 at rome'));
   t.strictSame(await effect(`compose diff ${write(direct)}`), off);
+  const routes = ['0.0.0.0/0', '::/0'].map((dest_cidr) => ({ dest_cidr, priority: 0 }));
+  const services = [between('rome', 'hq', { name: 'rome-internet', routes })];
+  t.match(await run(`compose diff ${write({ ...direct, services })}`), {
+    stderr: /'rome-internet' is a connection to the hub.*Remove the entry/s,
+  });
   t.match(await run(`compose validate ${write({ sites: [{ ...HQ, internet_through: 'hub' }] })}`), {
     stderr: /it is the hub/,
   });
