@@ -89,8 +89,11 @@ function exposuresIn({ plaintext = [], collected }: Findings, terms: Terms, inde
     return (all.findLast(({ from }) => from <= ms) ?? all[0])?.owner;
   }
 
+  const routes = Map.groupBy(terms.routes, ({ value }) => value.service_id);
+
   return plaintext.flatMap((claim): readonly Exposure[] => {
     const { service_id, peer_id, lost, from, until } = claim;
+    if (routes.get(service_id)?.every(({ value }) => value.isToInternet)) return [];
     const { entry = peer_id, exits: [exit = ''] = [] } = planOf(service_id, { from: isoTime(from) }) ?? {};
     const [source, far] = [index.siteOf(lost ? peer_id : entry, from), index.siteOf(exit, from)];
     const owners = lost?.networks.map((cidr) => ownerOf(cidr, lost.ms) ?? far);

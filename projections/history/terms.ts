@@ -28,6 +28,8 @@ export interface RouteTerms {
   readonly destination: string | null;
   /** The protocol, the ports and the exceptions, in words. */
   readonly choice: string;
+  /** One of the two of a connection to the internet. The table of sites keeps all traffic to a site from it. */
+  readonly isToInternet?: true;
 }
 
 /** Each list is in the order in which its terms began. */
@@ -108,6 +110,7 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
       source: route.source_site_id ?? route.source_cidr,
       destination: route.dest_site_id ?? route.dest_cidr,
       choice: choiceSuffix(route),
+      ...(route.is_derived && service.connects?.to_internet && ({ isToInternet: true } as const)),
     };
     routes.set(key, terms, event);
   }

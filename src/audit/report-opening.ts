@@ -1,4 +1,5 @@
 /** The first sections of `report.html`, which answer by site. A change of the output needs a new format (report-page.ts). */
+import { INTERNET_ONLY } from '../vocabulary/access.ts';
 import { type Content, type Html, html, lengthText, note, short, table, timeText } from './html.ts';
 import type { Opening, ReportSummary } from './summary.ts';
 
@@ -81,11 +82,14 @@ function grantCells({ from, until, author, invited, reason }: Opening['rules' | 
   return html`${short(span)}<td class="name">${author}${invited !== null && note(`who invited ${invited}`)}</td><td class="name">${reason ?? note('none given')}</td>`;
 }
 
+const INTERNET_NOTE =
+  "These sites reach the internet through the hub. The sites' networks and the routes below are exceptions.";
+
 function access({ rules, routes, more_routes }: Opening): Html {
   const heads = ['In force', 'Author', 'Reason'];
   const ruleRows = rules.map(
     (rule) =>
-      html`${short(rule.number === null ? '' : String(rule.number))}<td>${rule.text}${rule.number === null && note('Branches reach only the hub. A route below to a network of another branch is an exception.')}</td>${grantCells(rule)}`,
+      html`${short(rule.number === null ? '' : String(rule.number))}<td>${rule.text}${rule.number === null && note(rule.key === INTERNET_ONLY ? INTERNET_NOTE : 'Branches reach only the hub. A route below to a network of another branch is an exception.')}</td>${grantCells(rule)}`,
   );
   const routeRows = routes.map((route) => {
     const { entry, exit, flows, count } = route;

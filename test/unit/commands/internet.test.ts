@@ -1,4 +1,5 @@
 import t from 'tap';
+import { readableOf } from '../../../cli/audit/readable.ts';
 import { lookUpAccess } from '../../../projections/access/lookup.ts';
 import { configuredProtection } from '../../../projections/desired/protection.ts';
 import { createDirectory } from '../../../projections/history/directory.ts';
@@ -133,7 +134,7 @@ t.test('its settings follow a new hub and a new gateway, and end with it', async
 });
 
 t.test('the history knows when the connection began and ended', async (t) => {
-  const { log, views, clock, change, service } = offices(t);
+  const { log, views, clock, paris, change, service } = offices(t);
   function later() {
     clock.advance(60_000);
     return new Date(clock.now()).toISOString();
@@ -150,6 +151,17 @@ t.test('the history knows when the connection began and ended', async (t) => {
   t.match(
     services.find((one) => one.id === id),
     { from: minutes[0], until: minutes[1], is_site_service: true },
+  );
+  const plaintext = [id, service('paris-hq').id].map((service_id) => ({
+    ...{ service_id, peer_id: paris, text: service_id },
+    ...{ from: Date.parse(since), until: Date.parse(until) },
+  }));
+  const findings = { plaintext, collected: { roster: { members: [], services } } };
+  const readable = readableOf(findings, termsIn(log), { siteOf: String, nameOf: String });
+  t.strictSame(
+    new Set(readable.flatMap(({ causes }) => causes.map((text) => /svc_\w+/.exec(text)[0]))),
+    new Set([service('paris-hq').id]),
+    'traffic to the internet is none between sites',
   );
   const ended = termsIn(log).routes.filter((one) => Number.isFinite(one.until));
   t.strictSame(
