@@ -57,7 +57,9 @@ t.test('install.md', LIMIT, async (t) => {
     ['london full https', ...BRANCHES.map((name) => `${name} limited https`)].sort(),
   );
   t.strictSame(
-    (await listed('services list')).map(({ transport_type }: { transport_type: string }) => transport_type),
+    (await listed('services list --all')).map(
+      ({ transport_type }: { transport_type: string }) => transport_type,
+    ),
     BRANCHES.flatMap(() => ['auto', 'auto']),
   );
   for (const name of BRANCHES)
