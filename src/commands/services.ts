@@ -21,7 +21,7 @@ import { type FlowEffect, flowEvents } from './flows.ts';
 import { requireChangeable, requireUnexpired } from './gate.ts';
 import { isMember } from './peers.ts';
 import { sameValue } from './same-value.ts';
-import { refuseDeletingConnection, refuseMovingConnection } from './sites/fixed-parts.ts';
+import { refuseDeletingConnection, refuseMovingConnection, refuseOtherSources } from './sites/fixed-parts.ts';
 
 /** An omitted setting keeps its value, or gets its default on creation. */
 export type ServiceChange = Partial<Settings>;
@@ -91,6 +91,7 @@ export function decideUpdateService(
   if (changed.has('use_standby')) changed.add('on_failure');
   if (SETTINGS.some(({ field, kind }) => changed.has(field) && kind.startsWith('peer')))
     refuseMovingConnection(views, service);
+  if (changed.has('keep_source')) refuseOtherSources(views, service, settings.keep_source === true);
   if (changed.size > 0) checkRules(views, id, settings, changed);
   const events = [...eventsOf('service.updated', id, settings, changed), ...flowEvents(id, effect)];
   const showsOthers = SETTINGS.some(

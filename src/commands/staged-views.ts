@@ -172,7 +172,8 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     )
       return;
     const record = known ?? {
-      settings: row ?? {},
+      // A row omits a default, and a connection has another one.
+      settings: row ? { keep_source: false, ...row } : {},
       version: 0,
       ...(row?.created_hlc && { created_hlc: row.created_hlc }),
     };

@@ -68,12 +68,19 @@ function predecessorOf(one: Connected, all: readonly Connected[]): Connected | u
 /** A second gateway, or a new hub, gets the settings and the narrowing that the operator chose. */
 function inheritance(views: Views, heir: Connected, old: Connected, context: DecisionContext) {
   const { transport_type, on_failure, bandwidth_limit_mbps, keep_source = false } = old.service;
-  const { fallback_peer_ids: _, ...added } = addedValues(old.service);
-  const settings: ServiceChange = { transport_type, on_failure, bandwidth_limit_mbps, ...added, keep_source };
+  const { fallback_peer_ids: _, keep_source: __, ...added } = addedValues(old.service);
+  const settings: ServiceChange = { transport_type, on_failure, bandwidth_limit_mbps, ...added };
+  // A connection of 1.11 may have a value that no command gives it any more.
+  const sources: AnyNewEvent = {
+    type: 'service.keep_source_set',
+    entity: heir.service.id,
+    data: { keep_source },
+  };
   const narrowed = old.routes.map((route) => ({ ...route, key: newRouteKey(context.ids) }));
   return [
     ...(old.routes.some(takesWholeSite) ? [] : bindingEvents(views, heir, heir.service, narrowed)),
     ...decideUpdateService(views, heir.service.id, settings, context).events,
+    ...(keep_source === Boolean(heir.service.keep_source) ? [] : [sources]),
   ];
 }
 

@@ -46,6 +46,21 @@ export function refuseMovingConnection(views: Views, service: ServiceView): void
   throw refusal(views, one, 'change the entry or the exits of', remedy);
 }
 
+/** The hub passes on only traffic with its clients' addresses, and the internet can answer only the hub's. */
+export function refuseOtherSources(views: Views, service: ServiceView, keeps: boolean): void {
+  const one = service.connects && connectionOf(views, service);
+  if (one?.dest_site_id === INTERNET && keeps)
+    throw refusal(
+      views,
+      one,
+      "keep the clients' addresses in",
+      'No server on the internet could answer them.',
+    );
+  if (one?.dest_site_id !== ALL_SITES || keeps) return;
+  const remedy = `The other branches would become unreachable. To hide the clients from the hub's servers, create a service of your own with a route --dest-site ${wordOf(views, one.to)}.`;
+  throw refusal(views, one, "hide the clients' addresses in", remedy);
+}
+
 export function narrowingRefusal(views: Views, one: Connected): ArcticError {
   const widening = one.routes.some(takesWholeSite)
     ? ''

@@ -77,6 +77,7 @@ t.test('a connection cannot be deleted, narrowed or given other ends', async (t)
     [{ kind: 'update_route', service: id, number: 1, settings: { ports: '443' } }, /access allow/],
     [{ kind: 'update_service', id, settings: { target_peer_id: rome } }, /follow from the sites/],
     [{ kind: 'update_service', id, settings: { fallback_peer_ids: [rome] } }, /follow from the sites/],
+    [{ kind: 'update_service', id, settings: { keep_source: false } }, /unreachable.*--dest-site hq/],
   ])
     t.throws(() => change(one), remedy);
 });
@@ -226,13 +227,15 @@ t.test(
 );
 
 t.test('a stored narrowing keeps its effect, under a new hub too, until a whole route ends it', async (t) => {
-  const { views, peers, change, service, upgrade } = storedSites(t, { protocol: 'tcp', ports: '443' });
+  const { views, peers, change, given, service, upgrade } = storedSites(t, { protocol: 'tcp', ports: '443' });
   const taken = () =>
     [443, 22].map((port) => takerAt(views, peers.paris, '10.0.0.9', { protocol: 'tcp', port }));
   t.strictSame(taken(), ['paris-hq', undefined]);
   upgrade('hq', 'paris', 'rome');
+  given({ type: 'service.keep_source_set', entity: service('paris-hq').id, data: { keep_source: false } });
   change({ kind: 'connect_sites', settings: { hub: 'rome' } });
   t.strictSame(taken(), ['paris-rome', undefined]);
+  t.notOk(service('paris-rome').keep_source, 'hidden clients stay hidden');
   const { id } = service('paris-rome');
   t.throws(
     () => change({ kind: 'delete_route', service: id, number: 1 }),
