@@ -78,9 +78,19 @@ export const isMade = ({ actor, type }: Change): boolean =>
 const PAGE = 1_000;
 
 export async function* changesNewestFirst(client: Client, range: Query = {}): AsyncGenerator<ListedEvent> {
-  const query = { type: [...UNDONE_TYPES, ...KEPT_TYPES].join(','), order: 'desc', ...range, limit: PAGE };
-  for await (const event of client.pages('/v1/events', 'events', query))
-    if (!event.evidence && !event.lost?.some(isVoid)) yield event;
+  async function* ofTypes(types: readonly string[]) {
+    const query = { type: types.join(','), order: 'desc', ...range, limit: PAGE };
+    for await (const event of client.pages('/v1/events', 'events', query))
+      if (!event.evidence && !event.lost?.some(isVoid)) yield event;
+  }
+  const types = [...UNDONE_TYPES, ...KEPT_TYPES];
+  try {
+    yield* ofTypes(types);
+  } catch (error) {
+    // During the upgrade of a cluster, an agent of 1.11 refuses the types that it does not know.
+    if (!(error instanceof Failure) || error.details[0]?.pointer !== 'querystring/type') throw error;
+    yield* ofTypes(types.filter((type) => !type.endsWith('.settings_set')));
+  }
 }
 
 /** Every event of the newest command or run, newest first. */

@@ -94,7 +94,7 @@ function sitesText(between: BetweenSites | undefined): string {
 
 /** The notes below the list: on standby uplinks, on the changes that are not shown, and on a search that was ended. */
 export function restLines(
-  { counts, complete, between_sites }: Effect,
+  { counts, complete, between_sites = [] }: Effect,
   shown: readonly FateChange[],
 ): readonly string[] {
   const rest = Object.entries(EFFECT_WORDS).flatMap(([kind, word]) => {
