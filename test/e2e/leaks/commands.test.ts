@@ -26,17 +26,16 @@ const OWN_LINES = {
 };
 
 /** No example takes traffic away from a site, as these do. They always run. */
-const NARROWINGS = [
-  'routes update 1 --service web --ports 443',
-  'sites update paris --networks 10.99.0.0/24',
-  'sites connect --hub dr --standby-hub hq',
-];
+const NARROWINGS = ['sites update paris --networks 10.99.0.0/24', 'sites connect --hub dr --standby-hub hq'];
+
+/** The services here are connections between sites, which refuse these. They always run. */
+const REFUSED = ['routes update 1 --service web --ports 443', 'services delete web'];
 
 /** No file undoes these, so they come last, in this order. */
 const FINAL = ['peers replace', 'peers delete', 'peers remove-self', 'bootstrap', 'credentials rotate'];
 
 /** Without these, the search would pass on commands that are all refused. */
-const MUST_SUCCEED = ['sites delete', 'sites disconnect', 'services delete', 'routes update', 'peers delete'];
+const MUST_SUCCEED = ['sites delete', 'sites disconnect', 'services update', 'peers delete'];
 
 function drawLines(seed: number) {
   const { fraction } = seededRandom(seed);
@@ -49,7 +48,10 @@ function drawLines(seed: number) {
     const lines = OWN_LINES[name] ?? all.filter((line) => !line.includes(' /'));
     return { name, line: lines[Math.floor(fraction() * lines.length)] };
   });
-  const narrowings = NARROWINGS.map((line) => ({ name: line.split(' ', 2).join(' '), line }));
+  const narrowings = [...NARROWINGS, ...REFUSED].map((line) => ({
+    name: line.split(' ', 2).join(' '),
+    line,
+  }));
   return [...drawn, ...narrowings]
     .map((one) => ({ ...one, order: FINAL.indexOf(one.name) + fraction() }))
     .sort((a, b) => a.order - b.order)
@@ -116,6 +118,7 @@ for (const seed of seeds('1'))
       const { code, stderr } = await (name === 'bootstrap' ? loseDatabase() : run(host, words));
       t.comment(`${words}: ${code === 0 ? 'done' : stderr.trim().split('\n').at(-1)}`);
       if (NARROWINGS.includes(line)) t.equal(code, 0, line);
+      if (REFUSED.includes(line)) t.match(stderr, /it is the connection from site/, line);
       if (code === 0) {
         succeeded.add(name);
         await sleep(EXPOSURE_MS);
