@@ -54,7 +54,7 @@ export function refuseOtherSources(views: Views, service: ServiceView, keeps: bo
       views,
       one,
       "keep the clients' addresses in",
-      'No server on the internet could answer them.',
+      'No server on the internet could reply to them.',
     );
   if (one?.dest_site_id !== ALL_SITES || keeps) return;
   const remedy = `The other branches would become unreachable. To hide the clients from the hub's servers, create a service of your own with a route --dest-site ${wordOf(views, one.to)}.`;

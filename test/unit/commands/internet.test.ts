@@ -104,7 +104,7 @@ t.test('the hubs cannot have the setting, and the connection has fixed parts', a
   const { id } = service('paris-internet');
   t.throws(() => change({ kind: 'delete_service', id }), /--to internet.*--internet-through uplink/);
   t.throws(() => change({ kind: 'delete_route', service: id, number: 2 }), /to the internet/);
-  t.throws(() => change({ kind: 'update_service', id, settings: { keep_source: true } }), /could answer/);
+  t.throws(() => change({ kind: 'update_service', id, settings: { keep_source: true } }), /could reply/);
   change(layout({ hub: 'dr' }));
   t.strictSame(
     views.sites().all.map((one) => one.internet_through),
