@@ -35,7 +35,7 @@ import {
 } from './spec.ts';
 
 /**
- * What it takes to make a cluster equal to what is wanted. Pure, and the only place that compares: `diff`, `apply` and
+ * The changes that make a cluster equal to the request. Pure, and the only place that compares: `diff`, `apply` and
  * `rollback` show and carry out the same plan. Peers are added and changed, never removed.
  * @throws Failure when names do not tell things of the cluster apart
  */

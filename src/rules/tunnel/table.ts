@@ -102,8 +102,8 @@ import {
  *   border       a peer's packet must answer a flow, or have a route that permits it (border.ts).
  *   prerouting   out of a tunnel: a connection remembers the tunnel (way-back.ts), and nothing more is decided.
  *                An answer goes the way its connection came: into that tunnel, or directly. Between sites it may take the route
- *                instead (site-flows.ts). What a route or an arrival
- *                interface claims gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
+ *                instead (site-flows.ts). A packet of a route or an arrival
+ *                interface gets the target peer's mark; an `ip rule` leads it to the peer's TUN device.
  *                That a route has claimed a connection stands in its mark, for when the route is gone (passing-flows.ts).
  *   first_packet keeps an answer from opening an entry in conntrack (openers.ts).
  *   transit      only on a hub (transit.ts).
