@@ -9,6 +9,20 @@ import { createHome } from './run-cli.ts';
 
 t.setTimeout(120_000);
 
+t.test('an edited remark in a sealed report of 1.11', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const { 'annotated-all.report': text, 'annotated-all.jsonl': events } = releasedFiles('1.11.0');
+  const [file, full] = ['report.csv', 'all.jsonl'].map((name) => join(home.directory, name));
+  writeFileSync(full, events);
+  const faultsOf = async (report: string) => {
+    writeFileSync(file, report);
+    return JSON.parse((await home.run(['audit', 'verify', '--json', file, '--against', full])).stdout).faults;
+  };
+  t.same(await faultsOf(text), []);
+  t.notSame(await faultsOf(text.replace(' -- ', ' -- not ')), []);
+});
+
 for (const release of RELEASES)
   t.test(release, async (t) => {
     const home = createHome();
