@@ -2,6 +2,7 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import { pick } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
 import { rememberPeers } from '../config/known-peers.ts';
+import { mayChange } from '../effect/preview.ts';
 import { printable } from '../output/terminal.ts';
 
 /** A hub has two services for each branch. */
@@ -21,7 +22,10 @@ export const rename: Run = async (context, input) => {
   }
   const before = await readNames();
   const id = pick('site', input.arg(0), before.sites);
-  const site = await client.put(`/v1/sites/${id}`, { body: { name: input.arg(1), rename_parts: true } });
+  const body = { name: input.arg(1), rename_parts: true };
+  const change = { method: 'PUT', path: `/v1/sites/${id}`, body } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const site = await client.put(change.path, change);
   const after = await readNames();
   const [gateways = [], services = []] = (['gateways', 'services'] as const).map((kind) =>
     [...after[kind]].flatMap(([key, name]) => {

@@ -7,6 +7,8 @@ import type { CallOptions, Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
+import { shellWord } from '../output/shell-word.ts';
+import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Entries, entriesOf } from './entries.ts';
 import { effectText, exposureNote, exposureText, protectionNote } from './text.ts';
@@ -35,6 +37,19 @@ const dryRun = (client: Client, entries: Entries, change: Change & Pick<CallOpti
     return body as DryRun;
   });
 
+/** A command on sites names no service, so it must say which ones it creates or deletes. */
+function noteServices({ terminal }: Context, { path }: Change, { services }: DryRun): void {
+  if (services === undefined || !path.startsWith('/v1/sites')) return;
+  const notes = [
+    ...services.created.map(
+      (name) =>
+        `Note: the routes that you added to an ending connection move to the new service ${name}. To remove them, run: arctic services delete ${shellWord(name)}`,
+    ),
+    ...services.deleted.map((name) => `Note: this deletes the service ${name}, which has no other route.`),
+  ];
+  for (const note of notes) terminal.note(printable(note));
+}
+
 async function show(context: Context, client: Client, change: Change): Promise<void> {
   const entries = entriesOf(client);
   const answer = await dryRun(client, entries, change);
@@ -44,6 +59,7 @@ async function show(context: Context, client: Client, change: Change): Promise<v
     { ...answer, effect },
     () => `${effectText(effect, context.output.style, context.clock.now())}\n\nDry run: ${outcome}.\n`,
   );
+  noteServices(context, change, answer);
 }
 
 /**
@@ -75,6 +91,7 @@ export async function mayChange(
     const notes = [exposureNote(effect, clock.now()) ?? [], block ?? []].flat();
     terminal.note(asks ? effectText(effect, output.style, clock.now()) : notes.join('\n'));
   }
+  if (found) noteServices(context, change, found);
   if (asks && isShown)
     await context.confirm([exposure ?? [], change.question ?? 'Make this change?'].flat().join(' '));
   return true;

@@ -119,8 +119,9 @@ export const SITES: Group = {
       description:
         "Names that you chose yourself stay. To rename the site alone, use 'arctic sites update --name'.",
       args: [SITE, { name: 'NAME', required: true, summary: 'The new name.' }],
+      flags: [DRY_RUN],
       examples: [{ line: 'arctic sites rename paris lyon', says: 'paris-hq becomes lyon-hq' }],
-      json: { api: 'Site' },
+      json: orDryRun({ api: 'Site' }),
       load: async () => (await import('../commands/site-rename.ts')).rename,
     },
     {

@@ -14,6 +14,7 @@ export function createRetirement(core: Core, executor: Executor) {
   let cancel: (() => void) | undefined;
   let running: Promise<unknown> | undefined;
   let isStarted = false;
+  let lastRefusal: string | undefined;
 
   function isDue(): boolean {
     const { layout, get } = views.sites();
@@ -29,9 +30,11 @@ export function createRetirement(core: Core, executor: Executor) {
     };
     running = executor
       .executeInSlices(request, (now) => calling(() => ({ events: retirementEvents(now), result: null })))
-      .catch((error: unknown) =>
-        logger.debug({ err: error }, 'could not retire the services between the sites'),
-      )
+      .catch((error: unknown) => {
+        if (String(error) !== lastRefusal)
+          logger.warn({ err: error }, 'could not retire the services between the sites; they keep carrying');
+        lastRefusal = String(error);
+      })
       .then(() => {
         cancel = undefined;
         review('peers');

@@ -5,6 +5,7 @@ import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import { forEachOf, type Work } from '../scheduling/slices.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
 import type { Named } from '../vocabulary/effect.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
 import { RELEASE_TYPES } from '../vocabulary/sites.ts';
@@ -22,10 +23,13 @@ export class DryRun extends Error {
   readonly count: number;
   readonly before: Routing;
   readonly after: Routing;
+  /** By name, without the connections between sites. */
+  readonly services: Readonly<Record<'created' | 'deleted', readonly string[]>>;
 
-  constructor(count: number, before: Routing, after: Routing) {
+  constructor({ count, services }: Pick<DryRun, 'count' | 'services'>, before: Routing, after: Routing) {
     super('a dry run changes nothing');
     this.count = count;
+    this.services = services;
     this.before = before;
     this.after = after;
   }
@@ -47,14 +51,26 @@ export function* dryRunOf(
     ? sitesNearChange(views, staged.views)
     : [];
   const [before, after] = [routingWithBlocked(views, was), routingWithBlocked(staged.views, is)];
-  if (remembered === undefined) return new DryRun(events.length, before, stillProtected(before, after));
+  const namesIn = (state: Views, wanted: AnyNewEvent['type']) =>
+    routed.flatMap(({ type, entity }) => {
+      const service = type === wanted ? state.services.get(entity as ServiceId) : undefined;
+      return service && !service.connects ? service.name : [];
+    });
+  const summary = {
+    count: events.length,
+    services: {
+      created: namesIn(staged.views, 'service.created'),
+      deleted: namesIn(views, 'service.deleted'),
+    },
+  };
+  if (remembered === undefined) return new DryRun(summary, before, stillProtected(before, after));
   const { host, networks } = remembered;
   const released = events.flatMap(({ type, data }) =>
     RELEASE_TYPES.includes(type) ? (data as { networks: string[] }).networks : [],
   );
   const staying = networks.filter(({ cidr }) => !released.some((one) => isWithin(cidr, one)));
   return new DryRun(
-    events.length,
+    summary,
     withRemembered(before, host, networks),
     withRemembered(stillProtected(before, after), host, staying),
   );

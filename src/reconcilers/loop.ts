@@ -151,9 +151,13 @@ export class ReconcileLoop {
     return new Promise((resolve) => this.#awaited.add({ position: this.#deps.position(), resolve }));
   }
 
-  /** What differs, without touching it. */
+  /** What differs from the wanted state. It repairs nothing, unless the facts of the host have changed since the last pass. */
   async drift(): Promise<DriftReport> {
-    const { differences } = await this.#inTurn(() => this.#passable.prepare(() => undefined));
+    const look = () => this.#inTurn(() => this.#passable.prepare(() => undefined));
+    const first = await look();
+    // A fact of the host can change without a notice, as when the guard's last record of IPv6 expires. That is no drift.
+    const isOutdated = this.#inputs !== undefined && (first.inputs ?? this.#inputs) !== this.#inputs;
+    const { differences } = isOutdated ? await this.passNow().then(look) : first;
     const fought = this.#fights.item(this.#deps.clock.monotonic()) !== undefined;
     return {
       reconciler: this.name,

@@ -73,7 +73,7 @@ function afterPlan({ link, present, listed }: Planned): WantedService {
 
 const narrowingFailure = (name: string) =>
   configurationFailure(
-    `service '${name}' connects two sites, and cannot be narrowed. Nothing was changed. Remove its 'narrowed: true' and its routes to the far side, and restrict the traffic under 'access'.`,
+    `service '${name}' connects two sites, and cannot be narrowed. Nothing was changed. Remove its routes to sites and any 'narrowed: true', and restrict the traffic under 'access'.`,
   );
 
 /** The part of a change that the agent does not derive. A stored narrowing stays, or ends with the route to the whole far side. */

@@ -221,10 +221,15 @@ function asLink(service: ParsedService, link: Link): ParsedService {
     ...(dest_cidr && { dest_cidr: { value: dest_cidr, at } }),
     ...(dest_site && { dest_site: { value: dest_site, at } }),
   }));
+  const hasOwn = hasLinkRoute(service, link);
+  // An edited copy of the exported route would otherwise stand beside the whole route, and restrict nothing.
+  const isEdited =
+    !hasOwn && service.routes.some((one) => one.dest_site && one.priority?.value === own[0]?.priority.value);
   return {
     ...service,
+    ...(isEdited && { narrowed: true }),
     ...Object.fromEntries(omitted.map(([field, value]) => [field, { value, at }])),
-    routes: hasLinkRoute(service, link) ? service.routes : [...service.routes, ...own],
+    routes: hasOwn || isEdited ? service.routes : [...service.routes, ...own],
   };
 }
 

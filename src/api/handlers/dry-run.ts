@@ -48,7 +48,8 @@ export function dryRunRoute(route: RouteOptions, context: ApiContext): RouteOpti
         const seesPeers = caller.site !== undefined || covers(caller.scopes, 'peers.read');
         const shown = seesPeers ? (state: DryRun['before']) => state : withoutPeerNames;
         const effect = effectOf(shown(error.before), shown(error.after), networks);
-        return { dry_run: true, count: error.count, effect: await inSlices(effect, clientGone(reply)) };
+        const { count, services } = error;
+        return { dry_run: true, count, services, effect: await inSlices(effect, clientGone(reply)) };
       }
       throw new Error(`${method} ${url} has no command for a dry run to end`);
     },

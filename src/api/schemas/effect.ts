@@ -136,6 +136,19 @@ export const Effect = Type.Unsafe<EffectData>(
 );
 
 export const DryRunAnswer = Type.Object(
-  { dry_run: Type.Literal(true), count: count('Events that the change would append.'), effect: Effect },
+  {
+    dry_run: Type.Literal(true),
+    count: count('Events that the change would append.'),
+    services: Type.Optional(
+      Type.Object(
+        { created: Type.Array(Type.String()), deleted: Type.Array(Type.String()) },
+        {
+          ...strict,
+          description: "The names of the operators' services that the change would create and delete.",
+        },
+      ),
+    ),
+    effect: Effect,
+  },
   strict,
 );

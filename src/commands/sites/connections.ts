@@ -5,6 +5,7 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { connectionName } from '../../../projections/sites/connections.ts';
 import { takesWholeSite } from '../../../projections/sites/stored-connections.ts';
 import { branchOf, connectionsAmong, farEndOf, isToInternet } from '../../../projections/sites/table.ts';
 import type { Connected, RouteView, ServiceView, Views } from '../../../projections/views.ts';
@@ -101,8 +102,9 @@ function* keepAddedRoutes(
   const hasClients = isMember(entry) && (!service.keep_source || Boolean(entry?.client_networks?.length));
   if ((routes.length === 0 && !service.requires_interface) || !hasClients || target_peer_id === undefined)
     return;
+  // A later connection between the same ends needs the name.
   const name = freeName(
-    service.name,
+    connectionName(service.name, 'routes'),
     views.services.list().map((one) => one.name),
   );
   // Interfaces are named by the time in a service's id, so each service gets a millisecond of its own.

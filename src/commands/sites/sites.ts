@@ -2,7 +2,7 @@
 
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import type { SiteView, Views } from '../../../projections/views.ts';
+import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
@@ -134,7 +134,7 @@ function refuseDeletingHub(views: Views, { id, name }: SiteView): void {
   );
 }
 
-/** Deletes the site with its routes to other sites, and every route that names it. Its gateways stay members. */
+/** Deletes the site with the routes of its connections, its routes to other sites, and every route that names it. Its gateways stay members. */
 export function* deleteSite(
   transaction: Transaction,
   named: string,
@@ -146,10 +146,13 @@ export function* deleteSite(
   const site = requireSite(views, named);
   refuseDeletingHub(views, site);
   const gateways = views.peers.list().flatMap(({ id, site_id }) => (site_id === site.id ? id : []));
-  for (const { id, source_peer_id } of keepsRoutes ? [] : views.services.list()) {
-    for (const route of views.routes.ofService(id).filter((one) => namesSites(one) && !one.is_derived))
-      if (gateways.includes(source_peer_id) || [route.source_site_id, route.dest_site_id].includes(site.id))
-        yield* dropRoute(transaction, route);
+  for (const { id, source_peer_id, connects } of keepsRoutes ? [] : views.services.list()) {
+    const isEnding = connects !== undefined && [connects.site_id, connects.to_site_id].includes(site.id);
+    const namesIt = (route: RouteView): boolean =>
+      namesSites(route) &&
+      (gateways.includes(source_peer_id) || [route.source_site_id, route.dest_site_id].includes(site.id));
+    for (const route of views.routes.ofService(id))
+      if (!route.is_derived && (isEnding || namesIt(route))) yield* dropRoute(transaction, route);
     yield;
   }
   // Other services that keep addresses still need the networks of their entry.

@@ -111,9 +111,9 @@ t.test(
     change({ kind: 'connect_sites', settings: { hub: 'rome' } });
     t.strictSame(
       ['10.0.0.9', '172.20.0.9'].map((to) => takerAt(views, paris, to)),
-      ['paris-rome', 'paris-hq'],
+      ['paris-rome', 'paris-hq-routes'],
     );
-    t.match(service('paris-hq'), {
+    t.match(service('paris-hq-routes'), {
       target_peer_id: hq,
       keep_source: true,
       on_failure: 'reject',
@@ -130,6 +130,15 @@ t.test(
     t.equal(service('first-paris').bandwidth_limit_mbps, 0);
   },
 );
+
+t.test('a deleted site keeps no path through the routes that were added to its connections', async (t) => {
+  const { views, branch, change, service } = createOffices(t);
+  branch('paris', PARIS);
+  change(addRoute(service('paris-hq'), { dest_cidr: '172.20.0.0/16' }));
+  change(addRoute(service('first-paris'), { dest_cidr: '172.21.0.0/16' }));
+  change({ kind: 'delete_site', id: 'paris' });
+  t.strictSame(views.services.list(), []);
+});
 
 t.test('the history knows a connection from its first to its last moment', async (t) => {
   const { log, views, clock, branch, change, service } = createOffices(t);

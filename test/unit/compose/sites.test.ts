@@ -188,6 +188,31 @@ t.test('a stored narrowing stays in an export, a rollback and under a new hub', 
   t.strictSame((await old.exported()).services, [], 'a file that lists it without the narrowing ends that');
 });
 
+t.test(
+  "a file cannot narrow a connection's route, and a command names the services that it changes",
+  async (t) => {
+    const { apply, good, run, write } = await cluster(t);
+    await apply({ sites: SITES });
+    for (const route of [{ dest_site: 'hq' }, { dest_site: 'all', ports: [443] }]) {
+      const services = [between('paris', 'hq', { routes: [{ ...route, priority: 0 }] })];
+      t.match(await run(`compose apply ${write({ sites: SITES, services })} --yes`), {
+        code: 3,
+        stderr: /cannot be narrowed/,
+      });
+    }
+    await good('sites link paris rome');
+    await good('routes add --service paris-rome --dest-cidr 10.77.0.0/24');
+    for (const flag of ['--dry-run', '--yes'])
+      t.match((await run(`sites unlink paris rome ${flag}`)).stderr, /new service paris-rome-routes/);
+    await apply({
+      sites: SITES,
+      services: [between('rome', 'hq', { name: 'backup', routes: [{ dest_site: 'hq' }] })],
+    });
+    t.match(await good('sites rename rome milan --dry-run'), /Dry run: nothing was changed/);
+    t.match((await run('sites delete rome --yes')).stderr, /deletes the service backup/);
+  },
+);
+
 t.test('a file states local networks, and the previews know the blocked ones', async (t) => {
   const { apply, exported, good, run, write } = await cluster(t);
   const local = async () => (await exported()).sites[1].local_networks;

@@ -83,6 +83,7 @@ export function makeShelf() {
     item: 'shelf',
     desired: 'a',
     there: '',
+    inputs: '',
     problems: [] as Problem[],
     /** The problems that only an attempt shows. */
     unmet: [] as Problem[],
@@ -109,6 +110,7 @@ export function makeShelf() {
     },
     plan: (desired, observed) => ({
       to: desired,
+      inputs: shelf.inputs,
       problems: shelf.problems,
       differences:
         desired === observed

@@ -314,6 +314,13 @@ t.test('drift is reported without being touched', async (t) => {
   t.equal(shelf.there, 'z');
   await run.reconcilers.sync();
   t.equal(shelf.there, 'a');
+  Object.assign(shelf, { desired: 'b', inputs: 'a record has expired' });
+  t.match(
+    await run.reconcilers.drift(),
+    [{ differences: { length: 0 } }],
+    'a new fact of the host is no drift',
+  );
+  t.equal(shelf.there, 'b');
 });
 
 t.test(
