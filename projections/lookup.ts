@@ -91,6 +91,8 @@ export function* lookUpRoute(
   let seen = 0;
   const carried = views.services
     .list()
+    // Each branch has a connection to every address of every site, so those of other hosts say nothing.
+    .filter((one) => one.source_peer_id === host || !one.connects)
     .filter((one) => withStopped || isCarried(views, one) || refusing.has(one.id))
     .map((service) => ({ service, routes: matchesOf(views, service.id) }));
   for (const { service, routes } of carried)

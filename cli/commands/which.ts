@@ -3,14 +3,16 @@ import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { choiceSuffix, isExcepted } from '../../src/vocabulary/net/route-choice.ts';
-import { denialText } from '../../src/vocabulary/text/access-text.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import { FATES, gravest, isPartial, lapseText } from '../../src/vocabulary/time/period.ts';
 import type { Answer } from '../answers.ts';
-import type { Client } from '../client/client.ts';
+import type { Client, Query } from '../client/client.ts';
 import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
+import { Failure } from '../failure.ts';
 import { periodsAtExits } from '../members/exit-periods.ts';
 import { type AtHubs, askHubs, NO_HUBS, NOW } from '../members/hubs.ts';
+import { SILENT_THROUGH_MS } from '../members/members.ts';
 import { problemsIn } from '../members/problems.ts';
 import { followChain, type Hop } from '../members/which-chain.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -32,15 +34,24 @@ const REASONS = {
   excepted: 'lists this address as an exception',
 } as const;
 
+/** The present result, unless the verdict of the entry's service says it better. */
+function settledText({ host, now: { flow }, service }: Which): string | undefined {
+  if (flow === undefined || service === null) return undefined;
+  if (flow.outcome === 'denied' || (flow.outcome === 'down' && flow.entry !== host)) return flow.text;
+  return flow.entry === host ? undefined : `${flow.text}. Only ${flow.entry} knows the state of its path`;
+}
+
 function describe(
-  { host, address, from, protocol, port, at, past, late, period, verdict, now, service, local }: Which,
+  answer: Which,
   time: number,
   isLive: boolean,
   columns: number | undefined,
   chain: readonly Hop[],
   hubs: { readonly past: AtHubs; readonly now: AtHubs },
 ): string {
-  const { route, others, other_count, access } = past ?? now;
+  const { address, from, protocol, port, at, past, late, period, verdict, now, service, local } = answer;
+  const { route, others, other_count, access, flow } = past ?? now;
+  const host = flow?.entry ?? answer.host;
   const reasonOf = ({ reason, dest_cidr }: (typeof others)[number]) =>
     reason === 'excepted' && isExcepted({ dest_cidr }, `${address}/${address.includes(':') ? 128 : 32}`)
       ? 'too wide for a link-local address'
@@ -53,7 +64,6 @@ function describe(
     now.route?.fallback_peers?.[service?.fallback_peer_ids?.indexOf(service.carried_by?.peer_id ?? '') ?? -1];
   const stopped = at === null && verdict.cause !== 'no_route' ? verdict.text : undefined;
   const isDenied = verdict.cause === 'no_route' && verdict.traffic === 'refused';
-  const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
@@ -84,7 +94,7 @@ function describe(
       `This is the state of ${host} at that time. If changes are dated by when they were made, the result differs in:`,
       columns,
     ),
-    ...(isLive ? [heading(`Now: ${denial || way}`)] : []),
+    ...(isLive ? [heading(`Now: ${settledText(answer) ?? way}`)] : []),
     ...chain.map(({ hub, way, text }) => {
       // A limited member may ask a hub only about the traffic of its own services.
       const onward = way === 'unknown' && hubs.now.transits.find((one) => one.hub === hub);
@@ -137,20 +147,35 @@ function describeSites(
   const way = isDown
     ? `${FATES[verdict.faults[0]?.traffic ?? 'refused']}: site ${far.name} cannot be reached`
     : verdictLine(verdict, service);
-  const denial = now.access?.denied && now.access.rule && `rejected: ${denialText(now.access.rule)}`;
+  const settled = settledText(answer);
   const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`}`;
   const heading = (text: string) => entry(text, columns, '');
   return [
     heading(
-      `${traffic}: site ${siteOf(service.source_peer_id)?.name ?? host} to site ${far.name} (${cidr})${denial || isDown ? '' : path}`,
+      `${traffic}: site ${siteOf(service.source_peer_id)?.name ?? host} to site ${far.name} (${cidr})${settled || isDown ? '' : path}`,
     ),
     ...decisionLines(now.access, columns),
-    heading(`Now: ${denial || `${from === null ? '' : `if its packets reach ${host}, `}${way}`}`),
+    heading(`Now: ${settled ?? `${from === null ? '' : `if its packets reach ${host}, `}${way}`}`),
     ...chain
       .filter(({ way }) => !isDown && !['carried', 'delivered', 'unknown'].includes(way))
       .map(({ hub, text }) => heading(`Then at ${hub}: ${text}`)),
     '',
   ].join('\n');
+}
+
+/** Only the gateway of the client's site knows its own networks and paths. If it is silent, the first answer stands. */
+async function askEntry(asked: Client, query: Query & { readonly at: string | undefined }) {
+  const first = await asked.get('/v1/which', { query });
+  const { flow } = first.past ?? first.now;
+  if (!flow || flow.entry === first.host || flow.outcome === 'down' || isPosition(query.at ?? ''))
+    return { client: asked, own: first };
+  try {
+    const client = asked.member(flow.entry_id, SILENT_THROUGH_MS);
+    return { client, own: await client.get('/v1/which', { query }) };
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    return { client: asked, own: first };
+  }
 }
 
 export const which: Run = async (context, input) => {
@@ -164,13 +189,12 @@ export const which: Run = async (context, input) => {
     port: input.number('port'),
     at,
   };
-  const client = await context.hostClient();
-  const own = await client.get('/v1/which', { query });
+  const { client, own } = await askEntry(await context.hostClient(), query);
   const isLive = input.text('db') === undefined;
   const far =
     client.reachesMembers &&
     (own.verdict ? own.verdict.exits !== null : own.period === null || (own.period && isPartial(own.period)))
-      ? await periodsAtExits(client, own, input.text('peer') !== undefined)
+      ? await periodsAtExits(client, own, client.forwardedTo !== undefined)
       : undefined;
   const { at: _at, ...traffic } = query;
   const hubsIn = (range: { since: string; until: string }, service_id: string | undefined) =>
@@ -179,7 +203,7 @@ export const which: Run = async (context, input) => {
     own.at !== null && own.verdict.exits
       ? hubsIn({ since: own.at, until: own.at }, own.past?.route?.service_id)
       : NO_HUBS,
-    own.service?.verdict.exits && !own.now.access?.denied ? hubsIn(NOW, own.service.id) : NO_HUBS,
+    own.service?.verdict.exits && own.now.flow?.outcome !== 'denied' ? hubsIn(NOW, own.service.id) : NO_HUBS,
   ]);
   const counted = far?.periods ?? [];
   const period =
@@ -202,6 +226,13 @@ export const which: Run = async (context, input) => {
       (sites && describeSites(sites, answer, chain, now, context.output.columns)) ??
       describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
   );
+  const { flow } = own.past ?? own.now;
+  if (flow?.outcome === 'unrouted' && own.from !== null && flow.from_site === null && flow.to_site !== null)
+    context.terminal.note(
+      printable(
+        `Note: ${own.from} is in no site. If it sends from another site, ${flow.to_site} refuses it.`,
+      ),
+    );
   const earlier = await earlierPeriods(client, since, own);
   const first = gravest(earlier);
   if (first)

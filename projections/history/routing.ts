@@ -71,26 +71,18 @@ const thingsOf = ({ winner, others }: Lookup): readonly string[] =>
   ]);
 
 /** With the late changes of the routes and services that either of the two times would show. */
-export async function routingAt(
-  source: PastSource<History>,
-  at: Moment,
-  lookUpIn: (state: Views) => Promise<Lookup>,
-  accessIn?: (state: Views, found: Lookup) => AccessLookup | undefined,
-) {
+export async function routingAt<
+  Judged extends { readonly found: Lookup; readonly access: AccessLookup | undefined },
+>(source: PastSource<History>, at: Moment, judge: (state: Views) => Promise<Judged>) {
   const { log, history, nameOf } = source;
   const { fold, position } = await pastAt(history, upTo(log, at, 'effect'));
-  const found = await lookUpIn(fold);
-  const past = routingOf(
-    source,
-    found,
-    position,
-    (event) => contestedFields(fold, event),
-    accessIn?.(fold, found),
-  );
+  const judged = await judge(fold);
+  const { found, access } = judged;
+  const past = routingOf(source, found, position, (event) => contestedFields(fold, event), access);
   const runs = lateIn(log, undefined, endOf(at));
   const differs = runs.length > 0 && sinceJoining(log, runs, joinedAt(log)).length > 0;
   const byMaking = differs
-    ? thingsOf(await lookUpIn((await pastAt(history, upTo(log, at, 'made'))).fold))
+    ? thingsOf((await judge((await pastAt(history, upTo(log, at, 'made'))).fold)).found)
     : [];
   const things = new Set([...thingsOf(found), ...byMaking]);
   const concerns = (event: AnyEvent): boolean =>
@@ -100,7 +92,7 @@ export async function routingAt(
         !/^peer\.(updated|moved|address_adopted|\w+_(set|announced))/.test(event.type);
   return {
     past,
-    found,
+    judged,
     late: (await inSlices(tellLate(log, runs, nameOf, concerns), history.signal)) ?? null,
   };
 }

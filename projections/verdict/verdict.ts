@@ -137,10 +137,19 @@ export const joinVerdicts = (entry: Verdict, others: readonly Verdict[]): Verdic
     ],
   });
 
-const verdictFor = (traffic: Fault['traffic'], cause: Cause): Verdict =>
+export const verdictFor = (traffic: Fault['traffic'], cause: Cause): Verdict =>
   verdictFrom({
     exits: null,
-    faults: [{ traffic, protocols: 'all', cause, detail: null, on_failure: 'direct', since: null }],
+    faults: [
+      {
+        traffic,
+        protocols: 'all',
+        cause,
+        detail: null,
+        on_failure: traffic === 'refused' ? 'reject' : 'direct',
+        since: null,
+      },
+    ],
   });
 
 /** The verdict on traffic that no route takes. */

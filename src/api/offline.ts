@@ -15,6 +15,7 @@ import { driftEndpoints } from './handlers/drift.ts';
 import { createEventRows } from './handlers/event-rows.ts';
 import { eventEndpoints } from './handlers/events.ts';
 import { questionEndpoints } from './handlers/questions.ts';
+import { whichEndpoints } from './handlers/which.ts';
 import { errorBody } from './http/error-answers.ts';
 import { validatorCompiler } from './http/validation.ts';
 
@@ -63,6 +64,7 @@ export async function offlineApiOn(reader: LogReader, clock: Clock): Promise<Off
   });
   eventEndpoints(app, context, createEventRows(context));
   questionEndpoints(app, context);
+  whichEndpoints(app, context);
   driftEndpoints(app, context);
   app.get('/v1/cluster/identity', () => ({ peer_id: log.origin }));
   // Commands read only names from these two lists.

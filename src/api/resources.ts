@@ -34,7 +34,7 @@ import { servicesNow } from './verdicts.ts';
 type TunnelsNow = ReturnType<TunnelSide['stats']>['peers'];
 
 /** A peer that answers but receives nothing is not shown as active. */
-const shownOf = (observed: PeerObservation): PeerObservation =>
+export const shownOf = (observed: PeerObservation): PeerObservation =>
   observed.state === 'active' && observed.cut_off !== undefined
     ? { ...observed, state: 'unreachable', reason: observed.cut_off.text, reason_code: observed.cut_off.code }
     : observed;

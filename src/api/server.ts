@@ -52,6 +52,7 @@ import { routeEndpoints } from './handlers/routes.ts';
 import { serviceEndpoints } from './handlers/services.ts';
 import { siteEndpoints } from './handlers/sites.ts';
 import { wayBackEndpoints } from './handlers/way-back.ts';
+import { whichEndpoints } from './handlers/which.ts';
 import { answerError, errorBody } from './http/error-answers.ts';
 import { serialise } from './http/json.ts';
 import { helloOf } from './http/links.ts';
@@ -235,6 +236,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     consoleEndpoints(routes, context);
     consoleLinkEndpoints(routes, context);
     questionEndpoints(routes, context, context);
+    whichEndpoints(routes, context, context);
     peerSideEndpoints(routes, context);
     for (const route of dryRuns) routes.route(route);
     openApiEndpoints(routes, options.version, described);

@@ -36,3 +36,6 @@ export interface Verdict {
   /** The reconciler that has not applied the newest change yet, with its reason. The past has none. */
   readonly waits_for: string | null;
 }
+
+/** What `which` says about one flow. */
+export const FLOW_OUTCOMES = ['allowed', 'denied', 'down', 'unrouted'] as const;

@@ -2,6 +2,7 @@ import { Type } from 'typebox';
 import { ConditionEnded } from '../../../events/catalogue/condition.ts';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
+import { FLOW_OUTCOMES } from '../../vocabulary/verdict.ts';
 import { AccessRule } from './access.ts';
 import { ClusterStatus } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
@@ -119,8 +120,30 @@ export const History = Type.Object(
   strict,
 );
 
+const FlowOutcome = Type.Enum([...FLOW_OUTCOMES], {
+  description:
+    '`denied`: an access rule, a blocked network or an unknown client. `down`: a gateway on the way is down. `unrouted`: Arctic does not carry it.',
+});
+
+const Flow = Type.Object(
+  {
+    entry_id: PeerIdField,
+    entry: Type.String({ description: "The gateway of the client's site, or else the responding peer." }),
+    from_site: Nullable(Type.String({ description: 'The site that has the client.' })),
+    to_site: Nullable(Type.String({ description: 'The site that has the address.' })),
+    outcome: FlowOutcome,
+    text: Type.String(),
+  },
+  {
+    ...strict,
+    description:
+      'The result for the client, by the configuration and the members that are down. The routes beside it are those of its entry.',
+  },
+);
+
 const Routing = Type.Object(
   {
+    flow: Type.Optional(Flow),
     route: Nullable(
       Type.Object(
         {

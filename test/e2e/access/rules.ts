@@ -5,7 +5,7 @@ import { type Company, hostsOf, networksOf } from '../routed/offices.ts';
 export const PORTS = [443, 5_060, 8_016];
 const PORT_LISTS = ['443', '5060,8000-8100', '1024-65535', '1-5059', '8016'];
 
-const within = (address, cidr) => {
+export const within = (address, cidr) => {
   const [one, network] = [ipaddr.parse(address), ipaddr.parseCIDR(cidr)];
   return one.kind() === network[0].kind() && one.match(network);
 };

@@ -15,7 +15,7 @@ import { buildOffices, namespaceOf } from '../routed/wiring.ts';
 import { read } from '../scenes/answers.ts';
 import { applied } from '../scenes/barrier.ts';
 import { bootstrap, callerOf, createIssuer, eventually, joinThrough } from '../scenes/cluster.ts';
-import { drawRules, PORTS, passes, ruleText } from './rules.ts';
+import { drawRules, PORTS, passes, ruleText, within } from './rules.ts';
 
 const HERE = import.meta.dirname;
 const IGNORES_RULES = [
@@ -195,6 +195,45 @@ async function play(t: Test, seed: number): Promise<void> {
     t.same(grown, [matched.length, flows.filter((flow) => !isAllowed(flow)).length], `the counts: ${grown}`);
   }
 
+  /** Every member is asked about every flow. The clients are the only witness. */
+  async function compareWhich(): Promise<void> {
+    const office = offices.findLast((one) => hostsOf(one).length > 1);
+    const networks = networksOf(office, families);
+    const guest = hostsOf(office).at(-1);
+    const local_networks = networks.filter((cidr) =>
+      families.some((one) => within(guest.address(one), cidr)),
+    );
+    const { id } = (await call('GET', '/v1/sites')).sites.find(({ name }) => name === office.name);
+    await call('PUT', `/v1/sites/${id}`, { remove_networks: local_networks, local_networks });
+    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow());
+    const isMixed = (allowed) => allowed.length > flows.length / 4 && allowed.length < (flows.length * 3) / 4;
+    do await replaceRules();
+    while (!isMixed(flows.filter(isAllowed)));
+    const rounds = [await tell('probe', wordsOf(flows)), await tell('probe', wordsOf(flows))];
+    const [wrong, texts] = [[], new Set()];
+    for (const [at, { name, source, destination, protocol, port }] of flows.entries()) {
+      const query = { address: destination, from: source, protocol, ...(protocol !== 'icmp' && { port }) };
+      const hasPassed = rounds.some((seen) => seen[at] === 'passed');
+      for (const member of members) {
+        const { host, now, verdict } = await read(member, `/v1/which?${new URLSearchParams(query)}`);
+        texts.add(now.flow.text);
+        if (
+          now.flow.outcome !== (hasPassed ? 'allowed' : 'denied') ||
+          (verdict.traffic === 'refused') === hasPassed
+        )
+          wrong.push(`${name}, asked at ${host}: ${verdict.traffic}, ${now.flow.text}`);
+      }
+    }
+    t.same(wrong, [], 'which agrees with the clients', { rules: rules.map(ruleText) });
+    for (const cause of [/^allowed/, /denied by access rule/, /in a local network/, /is blocked/])
+      t.match(
+        [...texts].find((text) => cause.test(text)),
+        cause,
+      );
+    await call('PUT', `/v1/sites/${id}`, { networks, local_networks: [] });
+    await applied(members);
+  }
+
   // A new tunnel holds back some first datagrams.
   await probe(
     'without rules',
@@ -210,6 +249,7 @@ async function play(t: Test, seed: number): Promise<void> {
   const added = (await problems()).filter((text) => !ofTheLab.includes(text));
   t.same(added, [], 'a denial is no fault');
   await compareCounts();
+  await compareWhich();
 
   thief = offices[1];
   await members[1].agent.stop();

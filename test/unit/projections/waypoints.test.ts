@@ -191,7 +191,9 @@ t.test('a host that joined later reads no more than the first host', async (t) =
     t.match(note, { count: 0, unexamined: 0, joined_at: '2026-01-01T00:01:00.000Z' });
     read = 0;
     const traffic = { destination: '192.168.100.1/32' as Cidr, source: undefined };
-    await routingAt(source, until, async (views) => atOnce(lookUpRoute(views, late.origin, traffic)));
+    await routingAt(source, until, async (views) => ({
+      found: atOnce(lookUpRoute(views, late.origin, traffic)),
+    }));
     t.ok(read < 500, `which read ${read} events`);
   }
   read = 0;

@@ -1,0 +1,113 @@
+/** Decides from the configuration whether one flow reaches its server, for `which`. Pure. */
+import type { Work } from '../../src/scheduling/slices.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { denialText } from '../../src/vocabulary/text/access-text.ts';
+import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
+import type { FLOW_OUTCOMES } from '../../src/vocabulary/verdict.ts';
+import { lookUpAccess } from '../access/lookup.ts';
+import { keptSourcesAt } from '../desired/kept-sources.ts';
+import { hostCidr, type LocalNetwork } from '../desired/local-networks.ts';
+import { exitsOf } from '../desired/relevant.ts';
+import { type Lookup, lookUpRoute, type Question } from '../lookup.ts';
+import type { Views } from '../views.ts';
+import { siteAt } from './entry.ts';
+
+/** What only the entry knows about itself. */
+export interface EntryFacts {
+  readonly networks: readonly LocalNetwork[];
+  /** The clients of these networks appear with the entry's address. */
+  readonly masqueraded: readonly string[];
+}
+
+export const NO_FACTS: EntryFacts = { networks: [], masqueraded: [] };
+
+export interface FlowFate {
+  readonly outcome: (typeof FLOW_OUTCOMES)[number];
+  readonly text: string;
+  /** An allowed flow needs one running gateway of each group. */
+  readonly needs: readonly (readonly PeerId[])[];
+  /** Of an allowed flow: it leaves unencrypted while its exits are down. */
+  readonly bypasses?: boolean;
+}
+
+const denied = (why: string): FlowFate => ({ outcome: 'denied', text: `rejected: ${why}`, needs: [] });
+
+export function blockedText({ cidr, site }: { readonly cidr: string; readonly site?: string }): string {
+  const why = site === undefined ? 'is protected' : `is no longer connected through site ${site}`;
+  return `rejected, unless this host has a specific route: ${cidr} ${why}, and is blocked until 'arctic sites release'`;
+}
+
+function strangerText(views: Views, entry: PeerId, source: Cidr): string {
+  const { name = entry, site_id } = views.peers.get(entry) ?? {};
+  const site = views.sites().get(site_id);
+  const [address] = source.split('/');
+  if (site?.local_networks?.some((cidr) => isWithin(source, cidr)))
+    return `${address} is in a local network of site ${site.name}, and the other sites refuse it`;
+  return site
+    ? `${address} is in no network of site ${site.name}, and the other sites refuse it. To add its network, run 'arctic sites update ${shellWord(site.name)} --add-networks CIDR'`
+    : `${address} is in no client network of ${name}, and the exit refuses it`;
+}
+
+/**
+ * @param known the entry's route, if the caller has looked it up
+ * @param via the peer that has sent the flow to this hub
+ */
+export function* fateOf(
+  views: Views,
+  entry: PeerId,
+  traffic: Question,
+  { networks, masqueraded }: EntryFacts,
+  known?: Lookup,
+  via?: PeerId,
+): Work<FlowFate> {
+  const { winner, blocked } = known ?? (yield* lookUpRoute(views, entry, traffic, networks));
+  if (winner === undefined)
+    return blocked
+      ? { outcome: 'denied', text: blockedText(blocked), needs: [] }
+      : { outcome: 'unrouted', text: 'not through Arctic', needs: [] };
+  const { service, route } = winner;
+  const access = lookUpAccess(views, via ?? entry, traffic);
+  if (access?.denied) return denied(access.rule ? denialText(access.rule) : 'denied by an access rule');
+  const exits = exitsOf(views, service);
+  const [exit] = exits;
+  if (exit === undefined)
+    return { outcome: 'down', text: `rejected: ${service.name} has no exit`, needs: [] };
+
+  const { source } = traffic;
+  const isHidden = (client: Cidr): boolean =>
+    route.source_cidr === null &&
+    (networks.some(({ address }) => hostCidr(address) === client) ||
+      masqueraded.some((cidr) => isWithin(client, cidr)));
+  if (service.keep_source && via === undefined && source !== undefined && !isHidden(source)) {
+    const accepted = keptSourcesAt(views, exit).sources.get(entry) ?? [];
+    if (!accepted.some((cidr) => isWithin(source, cidr))) return denied(strangerText(views, entry, source));
+  }
+
+  // Every exit of a connection carries the traffic on to the far site. Only the last one may be that site itself.
+  const far = route.is_derived && route.dest_site_id != null ? siteAt(views, traffic.destination) : undefined;
+  if (far?.gateways.length === 0)
+    return { outcome: 'down', text: `rejected: site ${far.name} has no gateway`, needs: [] };
+  const own = views.sites().get(views.peers.get(entry)?.site_id);
+  const rule = access?.rule?.id;
+  return {
+    outcome: 'allowed',
+    text: `allowed${rule == null ? '' : ` by access rule ${rule}`}`,
+    needs: [(service.connects && own?.gateways) || [entry], ...(far ? [far.gateways] : []), exits],
+    bypasses: service.on_failure === 'direct',
+  };
+}
+
+/** The fate while these gateways are down. */
+export function withOutages(views: Views, fate: FlowFate, isDown: (gateway: PeerId) => boolean): FlowFate {
+  const lost = fate.needs.find((group) => group.every(isDown));
+  if (lost === undefined) return fate;
+  const names = new Set(
+    lost.map((id) => {
+      const { name = id, site_id } = views.peers.get(id) ?? {};
+      return views.sites().get(site_id)?.name ?? name;
+    }),
+  );
+  const what = `${[...names].join(' and ')} ${names.size === 1 ? 'is' : 'are'} unreachable`;
+  return { ...fate, outcome: 'down', text: fate.bypasses ? `${what}; bypassed, NOT encrypted` : what };
+}
