@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
+import { SERVER_NETWORK } from '../../../ops/lab/lab.ts';
 import { type Release, releaseCommand } from '../../../ops/lab/release.ts';
 import { cutLines } from '../../../ops/lab/uplinks.ts';
 import { seeds } from '../../seeds.ts';
@@ -114,7 +115,12 @@ export async function findLeaks(
     const leaks = site.leaks();
     if (leaks.length > 0) found['the entry removed'] = leaks;
     await site.arctic('entry', 'agent', '--lift-guard');
-  } else await site.call(0, 'DELETE', site.service);
+  } else {
+    await site.call(0, 'DELETE', site.service);
+    // The private destinations of a deleted service stay blocked.
+    if (shape.routes === 'destination' || shape.routes === 'pair')
+      await site.call(0, 'POST', '/v1/sites/release', { networks: Object.values(SERVER_NETWORK) });
+  }
   await eventually(
     'the capture sees the traffic once the guard is gone',
     async () => site.leaks().length > 0,

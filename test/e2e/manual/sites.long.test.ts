@@ -55,6 +55,9 @@ t.test('add a VLAN', LIMIT, async (t) => {
   t.match((await siteNamed('rome')).networks.join(), '10.1.20.0/24');
   await follow('sites.md', 'Keep a network local');
   await follow('reject.md', 'Protected networks');
+  for (const section of ['Explain an outage', 'Record the reason'])
+    await follow('history.md', section, { '--at 09:02': '--at now' });
+  t.match((await run('hq', 'arctic history --site rome')).stdout, /10\.7\.0\.0\/24\s+--\s+CHG-4712/);
   await reaches('10.91.3.2');
 });
 

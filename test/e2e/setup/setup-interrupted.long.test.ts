@@ -59,7 +59,7 @@ t.test(
     await before.choose(FIRST_QUESTION, /^Join/);
     await before.sees(/\? Invitation/);
     before.press('escape');
-    await before.choose(/peer:[\s\S]*\? What do you want to do\?\n/, ONE_WAY);
+    await before.choose(/\? Invitation[\s\S]*\? What do you want to do\?\n/, ONE_WAY);
     await before.sees(SUMMARY);
     await compare(t, '02-summary-first', before, place);
     await before.choose(SUMMARY, /^Name/);
