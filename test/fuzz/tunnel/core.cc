@@ -414,7 +414,7 @@ void FuzzSnapshot() {
   for (int i = 0; i < 16; ++i) bytes.push_back(static_cast<uint8_t>(i));
   Put32(&bytes, 0);
   Put32(&bytes, 1);
-  bytes.insert(bytes.end(), {1, 0x21});
+  bytes.push_back(0x21);
   for (const uint8_t number : {0x11, 0x21}) {
     bytes.insert(bytes.end(), {number, 1});
     bytes.insert(bytes.end(), 34, number);
