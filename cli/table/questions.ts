@@ -70,7 +70,7 @@ export const WHICH: Group = {
           name: 'from',
           type: 'text',
           value: 'ADDRESS',
-          summary: 'Source address of the traffic. Use this flag if your routes match on a source network.',
+          summary: "Address of the client. The answer is then for the gateway of the client's site.",
         },
         {
           name: 'protocol',

@@ -1,6 +1,6 @@
 /** Decides from the configuration whether one flow reaches its server, for `which`. Pure. */
 import type { Work } from '../../src/scheduling/slices.ts';
-import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
+import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { denialText } from '../../src/vocabulary/text/access-text.ts';
 import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
@@ -26,7 +26,9 @@ export interface FlowFate {
   readonly outcome: (typeof FLOW_OUTCOMES)[number];
   readonly text: string;
   /** An allowed flow needs one running gateway of each group. */
-  readonly needs: readonly (readonly PeerId[])[];
+  readonly needs: readonly { readonly gateways: readonly PeerId[]; readonly lacking: string }[];
+  /** An allowed flow needs each of these services too. */
+  readonly services?: readonly ServiceId[];
   /** Of an allowed flow: it leaves unencrypted while its exits are down. */
   readonly bypasses?: boolean;
 }
@@ -47,6 +49,14 @@ function strangerText(views: Views, entry: PeerId, source: Cidr): string {
   return site
     ? `${address} is in no network of site ${site.name}, and the other sites refuse it. To add its network, run 'arctic sites update ${shellWord(site.name)} --add-networks CIDR'`
     : `${address} is in no client network of ${name}, and the exit refuses it`;
+}
+
+function unreachableText(views: Views, gateways: readonly PeerId[]): string {
+  const names = gateways.map((id) => {
+    const { name = id, site_id } = views.peers.get(id) ?? {};
+    return views.sites().get(site_id)?.name ?? name;
+  });
+  return `${[...new Set(names)].join(' and ')} cannot be reached`;
 }
 
 /**
@@ -90,24 +100,30 @@ export function* fateOf(
     return { outcome: 'down', text: `rejected: site ${far.name} has no gateway`, needs: [] };
   const own = views.sites().get(views.peers.get(entry)?.site_id);
   const rule = access?.rule?.id;
+  const hasOneHub = new Set(exits.map((id) => views.peers.get(id)?.site_id)).size === 1;
+  const onward =
+    far &&
+    hasOneHub &&
+    [...views.connections().byId.values()].find((one) => one.entry === exit && one.to === far.id);
+  const groups = [(service.connects && own?.gateways) || [entry], ...(far ? [far.gateways] : []), exits];
   return {
     outcome: 'allowed',
     text: `allowed${rule == null ? '' : ` by access rule ${rule}`}`,
-    needs: [(service.connects && own?.gateways) || [entry], ...(far ? [far.gateways] : []), exits],
+    needs: groups.map((gateways) => ({ gateways, lacking: unreachableText(views, gateways) })),
+    services: [service.id, ...(onward ? [onward.service.id] : [])],
     bypasses: service.on_failure === 'direct',
   };
 }
 
+/** The fate during an outage. */
+export const cutOff = (fate: FlowFate, why: string): FlowFate => ({
+  ...fate,
+  outcome: 'down',
+  text: fate.bypasses ? `${why}; bypassed, NOT encrypted` : why,
+});
+
 /** The fate while these gateways are down. */
-export function withOutages(views: Views, fate: FlowFate, isDown: (gateway: PeerId) => boolean): FlowFate {
-  const lost = fate.needs.find((group) => group.every(isDown));
-  if (lost === undefined) return fate;
-  const names = new Set(
-    lost.map((id) => {
-      const { name = id, site_id } = views.peers.get(id) ?? {};
-      return views.sites().get(site_id)?.name ?? name;
-    }),
-  );
-  const what = `${[...names].join(' and ')} ${names.size === 1 ? 'is' : 'are'} unreachable`;
-  return { ...fate, outcome: 'down', text: fate.bypasses ? `${what}; bypassed, NOT encrypted` : what };
+export function withOutages(fate: FlowFate, isDown: (gateway: PeerId) => boolean): FlowFate {
+  const lost = fate.needs.find(({ gateways }) => gateways.every(isDown));
+  return lost ? cutOff(fate, lost.lacking) : fate;
 }

@@ -45,7 +45,7 @@ export const EventTable = ({
           </td>
           <td>
             {event.text}{' '}
-            {/^(service|route)\.|^peer\.(updated|uplinks_set|settings_set)/.test(event.type) &&
+            {/^(service|route|site|access)\.|^peer\.(updated|uplinks_set|settings_set)/.test(event.type) &&
               event.kind === 'change' && (
                 <Link to={{ page: 'changes', from: String(event.position - 1), at: String(event.position) }}>
                   Details

@@ -22,6 +22,11 @@ const KEYS = [
   'service',
   'site',
   'network',
+  // The flow of the page Which.
+  'client',
+  'server',
+  'protocol',
+  'port',
   // The filter of the event list.
   'search',
   'kind',

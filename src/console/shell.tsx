@@ -12,6 +12,7 @@ import { HistoryPage } from './pages/history.tsx';
 import { MapPage, PeersPage } from './pages/map.tsx';
 import { SitePage } from './pages/site.tsx';
 import { TrafficPage } from './pages/traffic.tsx';
+import { WhichPage } from './pages/which.tsx';
 import { Link, Problem } from './parts.tsx';
 import { hrefOf, usePlace } from './place.ts';
 import { SessionContext, useAnswer, usePulse, useSession } from './session.ts';
@@ -23,6 +24,7 @@ const PAGES = [
   { page: 'history', title: 'History', View: HistoryPage },
   { page: 'changes', title: 'Changes', View: ChangesPage },
   { page: 'traffic', title: 'Traffic', View: TrafficPage },
+  { page: 'which', title: 'Which', View: WhichPage },
   { page: 'drift', title: 'Drift', View: DriftPage },
   { page: 'audit', title: 'Audit', View: AuditPage },
   { page: 'health', title: 'Health', View: HealthPage },

@@ -5,6 +5,7 @@ import { PEER_SETTINGS } from '../vocabulary/peer-settings.ts';
 import { addedOfRoute, ROUTE_SETTINGS } from '../vocabulary/route-settings.ts';
 import { SETTINGS } from '../vocabulary/service-settings.ts';
 import { isDefault, type Row } from '../vocabulary/setting.ts';
+import { SITE_SETTINGS } from '../vocabulary/site-settings.ts';
 import type { Change, Site } from './answers.ts';
 
 function flag(name: string, value: unknown): string {
@@ -25,7 +26,9 @@ const oldFlags = ({ kind, before, fields }: Change, rows: readonly Row[]): reado
 
 const update = (command: string, flags: readonly string[]) => (flags.length === 0 ? [] : [command, ...flags]);
 
-function undoService({ id, kind, before, fields }: Change): readonly string[] {
+function undoService({ id, kind, before, fields, is_connection }: Change): readonly string[] {
+  // It comes and goes with its sites.
+  if (is_connection && kind !== 'changed') return [];
   if (before === null) return ['services delete', shellWord(id)];
   const flags = SETTINGS.filter((one) =>
     kind === 'removed' ? !isDefault(one, before[one.field]) : fields.some(({ field }) => field === one.field),
@@ -75,11 +78,53 @@ function undoPeer(change: Change, all: readonly Change[], host: Host): readonly 
 const undoCredential = ({ id, kind, after }: Change): readonly string[] =>
   kind === 'added' && !after?.revoked ? ['credentials revoke', shellWord(id)] : [];
 
+function undoSite(change: Change): readonly string[] {
+  const { id, kind } = change;
+  if (kind !== 'changed') return kind === 'added' ? ['sites delete', shellWord(id)] : [];
+  const flags = oldFlags(change, SITE_SETTINGS).map((one) =>
+    one.replace(/^(--shared-address) ''$/, '$1 none'),
+  );
+  return update(`sites update ${shellWord(id)}`, flags);
+}
+
+function undoLayout({ before, after, fields }: Change): readonly string[] {
+  if (before === null) return ['sites disconnect'];
+  const isOld = (field: string) => after === null || fields.some((one) => one.field === field);
+  const flags = Object.entries({
+    hub_id: 'hub',
+    standby_hub_id: 'standby-hub',
+    branches_reach: 'branches-reach',
+  })
+    .filter(([field]) => isOld(field))
+    .map(([field, name]) => flag(name, before[field] ?? 'none'));
+  const pairsOf = (row: Change['after']) =>
+    ((row?.links ?? []) as string[][]).map((pair) => pair.map(shellWord).join(' '));
+  const [was, is] = [pairsOf(before), pairsOf(after)];
+  const commands = [
+    ...is.flatMap((pair) => (was.includes(pair) ? [] : `sites unlink ${pair}`)),
+    ...(flags.length === 0 ? [] : [['sites connect', ...flags].join(' ')]),
+    ...was.flatMap((pair) => (is.includes(pair) ? [] : `sites link ${pair}`)),
+  ];
+  return commands.length === 0 ? [] : [commands.join(' && arctic ')];
+}
+
+/** A rule never changes. */
+function undoRule({ id, before }: Change): readonly string[] {
+  if (before === null) return ['access delete', shellWord(id)];
+  const flags = ['from', 'to', 'protocol', 'ports'].flatMap((name) =>
+    before[name] ? flag(name, before[name]) : [],
+  );
+  return [`access ${before.action === 'allow' ? 'allow' : 'deny'}`, ...flags];
+}
+
 const UNDO: Readonly<Record<string, typeof undoPeer>> = {
   services: undoService,
   routes: undoRoute,
   peers: undoPeer,
   credentials: undoCredential,
+  sites: undoSite,
+  layout: undoLayout,
+  access_rules: undoRule,
 };
 
 /**

@@ -176,7 +176,7 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
     : judged.fate;
   const isDown = (id: PeerId) =>
     id !== log.origin && agent !== undefined && shownOf(agent.peerSide.observed(id)).state === 'unreachable';
-  const fate = withOutages(views, configured, isDown);
+  const fate = withOutages(configured, isDown);
   const taking =
     isHere && (await inSlices(serviceFor(views, log.origin, traffic, facts.networks, found), signal));
   const verdict =

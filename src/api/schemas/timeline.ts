@@ -124,14 +124,26 @@ export const TimelineDifference = Type.Object(
     total: Count,
     effect: Type.Optional(Effect),
     late: Type.Optional(LateChanges),
+    other_events: Type.Optional(
+      Type.Array(TimelineEvent, {
+        description:
+          'The newest 20 configuration events that made none of the differences, such as an invitation.',
+      }),
+    ),
     changes: Type.Array(
       Type.Object(
         {
-          resource: Type.String({ description: 'peers, services, routes or credentials.' }),
+          resource: Type.String({
+            description:
+              'peers, services, routes, credentials, sites, layout, access_rules, cluster or license.',
+          }),
           id: Type.String(),
           label: Type.String(),
           ambiguous: Type.Optional(
             Type.Boolean({ description: 'A change of this route must name it by `id`, not by its number.' }),
+          ),
+          is_connection: Type.Optional(
+            Type.Boolean({ description: 'The service is a connection between sites.' }),
           ),
           kind: Type.Enum(['added', 'removed', 'changed']),
           before: Nullable(Fields),
@@ -206,6 +218,11 @@ export const TrafficSamples = Type.Object(
     ),
     sent: Series('Payload sent to the other peer, in bits per second.'),
     received: Series('Payload received from the other peer, in bits per second.'),
+    between_branches: Type.Optional(
+      Series(
+        "Only for another branch's gateway: the payload that this branch's clients exchange with that branch on any path, in bits per second for both directions together.",
+      ),
+    ),
     connections: Series('Open connections.'),
     new_connections: Series('New connections per second.'),
     waiting_connections: Series(

@@ -1,20 +1,41 @@
 /** The part of the history that a token's scopes allow. Events leave as sentences only, never with their data. */
 
 import type { Static } from 'typebox';
-import { CATALOGUE, isKnownType } from '../../../events/catalogue.ts';
+import { CATALOGUE, type EventType, isKnownType } from '../../../events/catalogue.ts';
 import { actorName, type NameOf } from '../../../events/text/describe.ts';
 import type { EventMark } from '../../../projections/history/event-mark.ts';
 import { covers, type Scope } from '../../commands/scopes.ts';
 import type { TimelineEvent } from '../schemas/timeline.ts';
 
-/** By the noun of an event type, the prefix of an id, or the name of a view. All others need `admin`. */
+type NounOf<Type> = Type extends `${infer Noun}.${string}` ? Noun : never;
+type ConfigType = {
+  [Type in EventType]: (typeof CATALOGUE)[Type]['stream'] extends 'config' ? Type : never;
+}[EventType];
+
+/** By the noun of an event type. The type checker demands one for each kind of configuration event. */
+const OF_CONFIGURATION: Readonly<Record<NounOf<ConfigType>, Scope>> = {
+  access: 'peers.read',
+  admission: 'peers.read',
+  change: 'history.read',
+  cluster: 'peers.read',
+  credential: 'credentials.read',
+  history: 'peers.read',
+  invitation: 'peers.read',
+  license: 'history.read',
+  network: 'peers.read',
+  peer: 'peers.read',
+  route: 'services.read',
+  service: 'services.read',
+  site: 'peers.read',
+  token: 'credentials.read',
+};
+
+/** By the noun of a local event's type, the prefix of an id, or the name of a view. All others need `admin`. */
 const NOUNS: readonly (readonly [Scope, readonly string[]])[] = [
-  ['peers.read', ['peer', 'peers', 'site', 'handshake', 'clock', 'agent', 'flapping', 'condition']],
-  [
-    'services.read',
-    ['service', 'services', 'svc', 'route', 'routes', 'rte', 'tunnel', 'reconcile', 'drift', 'flapping'],
-  ],
-  ['credentials.read', ['credential', 'credentials', 'cli']],
+  ...Object.entries(OF_CONFIGURATION).map(([noun, scope]) => [scope, [noun]] as const),
+  ['peers.read', ['peers', 'rule', 'handshake', 'clock', 'agent', 'flapping', 'condition']],
+  ['services.read', ['services', 'svc', 'routes', 'rte', 'tunnel', 'reconcile', 'drift', 'flapping']],
+  ['credentials.read', ['credentials', 'cli']],
 ];
 
 export type Kind = Static<typeof TimelineEvent>['kind'];
@@ -51,10 +72,13 @@ export interface Reader {
 export function readerOf(scopes: readonly Scope[], names: NameOf): Reader {
   const isAdmin = covers(scopes, 'admin');
   const allowed = new Set(NOUNS.flatMap(([scope, nouns]) => (covers(scopes, scope) ? nouns : [])));
+  // An auditor can export every event anyway.
+  const isAuditor = covers(scopes, 'audit.read');
+  const hasNoun = (thing: string): boolean => allowed.has(thing.split(/[._]/)[0] ?? '');
   // The scope of a newer peer's event type is unknown.
   const maySee = (thing: string): boolean =>
-    isAdmin || (allowed.has(thing.split(/[._]/)[0] ?? '') && (!thing.includes('.') || isKnownType(thing)));
-  const nameOf: NameOf = (id) => (maySee(id) ? names(id) : undefined);
+    isAdmin || (thing.includes('.') ? isKnownType(thing) && (isAuditor || hasNoun(thing)) : hasNoun(thing));
+  const nameOf: NameOf = (id) => (isAuditor || maySee(id) ? names(id) : undefined);
   return {
     isAdmin,
     maySee,

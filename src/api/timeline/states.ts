@@ -10,6 +10,7 @@ import { lateIn } from '../../../events/time/two-times.ts';
 import type { ItemChange } from '../../../projections/history/difference.ts';
 import type { EventMark } from '../../../projections/history/event-mark.ts';
 import { namesIn } from '../../../projections/names.ts';
+import { VIEW_NAMES } from '../../../projections/projection-names.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { RouteView, Views } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
@@ -20,14 +21,17 @@ import { ADDED_PEER_SETTINGS } from '../../vocabulary/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS } from '../../vocabulary/route-settings.ts';
 import { SERVICE_FIELDS, SETTINGS } from '../../vocabulary/service-settings.ts';
 import { isDefault } from '../../vocabulary/setting.ts';
+import { ADDED_SITE_SETTINGS } from '../../vocabulary/site-settings.ts';
 import type { LateChanges } from '../../vocabulary/text/late-text.ts';
 import type { ApiContext } from '../context.ts';
 import type { TimelineDifference, TimelineState } from '../schemas/timeline.ts';
+import { search } from './events.ts';
 import type { Reader } from './reader.ts';
 import { siteMapOf } from './site-map.ts';
 
 const FIRST_ROUTES = 4;
 const MOST_ROWS = 200;
+const MAX_OTHER_EVENTS = 20;
 
 /** The only fields that leave: a field that a view gains later stays private until it is listed here. */
 const SHOWN = {
@@ -53,8 +57,27 @@ const SHOWN = {
     ...ADDED_ROUTE_SETTINGS.map(({ field }) => field),
   ],
   credentials: ['name', 'scopes', 'revoked'],
+  sites: ['name', 'shared_address', ...ADDED_SITE_SETTINGS.map(({ field }) => field)],
+  layout: ['hub_id', 'standby_hub_id', 'branches_reach', 'links'],
+  access_rules: ['action', 'from', 'to', 'protocol', 'ports'],
+  cluster: ['name', 'description'],
+  license: ['expires_at', 'max_nodes', 'max_services'],
 } as const;
 type Resource = keyof typeof SHOWN;
+
+/** The view `cluster` holds several kinds of things. */
+function resourceOf({ projection, item }: ItemChange): Resource {
+  if (projection !== 'cluster' || item === 'cluster') return projection as Resource;
+  return item === 'sites' ? 'layout' : item.startsWith('site_') ? 'sites' : 'access_rules';
+}
+
+function fieldText(field: string, value: unknown, nameOf: Reader['nameOf']): string {
+  const named = (ids: readonly string[]) => ids.map((id) => nameOf(id) ?? id);
+  if (field === 'links' && Array.isArray(value))
+    return value.map((pair) => named(pair).join(' and ')).join(', ');
+  const hasSites = (field === 'from' || field === 'to') && Array.isArray(value);
+  return valueText(field, hasSites ? named(value) : value, nameOf);
+}
 
 export interface Reached {
   readonly position: Position;
@@ -135,7 +158,7 @@ export function networkOf(
   };
 }
 
-const shownOf = ({ projection }: ItemChange): readonly string[] => SHOWN[projection as Resource];
+const shownOf = (change: ItemChange): readonly string[] => SHOWN[resourceOf(change)];
 
 /** Of a new or deleted thing, the fields that say more than its label and the defaults do. */
 function differs(change: ItemChange, field: string): boolean {
@@ -153,18 +176,21 @@ export async function differenceOf(
   to: Reached,
   signal: AbortSignal,
 ): Promise<Omit<Static<typeof TimelineDifference>, 'late'> & { readonly late?: LateChanges }> {
-  const projection = (Object.keys(SHOWN) as Resource[]).filter(reader.maySee);
+  const projection = VIEW_NAMES.filter(reader.maySee);
   const effect = reader.maySee('services')
     ? { networks: new Map([[log.origin, networks()]]), namesPeers: reader.maySee('peers') }
     : undefined;
   const compared = await projections.compare({ from, to, projection, effect }, signal);
-  const all = compared.changes.filter((change) => shownOf(change).some((field) => differs(change, field)));
+  const all = compared.changes.filter(
+    (change) => change.kind !== 'changed' || differingFields(change).length > 0,
+  );
   const authorOf = (mark: EventMark) => {
     const event = log.get(mark.id);
     return { ...reader.authorOf(mark), ...(event && reasonOf(log, event)) };
   };
   const changes = all.slice(0, MOST_ROWS).map((change) => {
-    const { projection: resource, item: id, kind, before, after, event } = change;
+    const { item: id, kind, before, after, event } = change;
+    const resource = resourceOf(change);
     const picked = (row: typeof before) =>
       row && Object.fromEntries(shownOf(change).map((field) => [field, row[field]]));
     const route = views.routes.get(id as RouteKey);
@@ -173,6 +199,8 @@ export async function differenceOf(
       resource,
       id,
       ...(isAmbiguous ? { ambiguous: true } : {}),
+      // A connection is never created, so only its settings have changed.
+      ...((after ?? before)?.['connects'] ? { is_connection: true } : {}),
       kind,
       label: resource === 'credentials' ? `credential ${reader.nameOf(id) ?? id}` : change.label,
       before: picked(before),
@@ -180,7 +208,7 @@ export async function differenceOf(
       by: event && authorOf(event),
       fields: differingFields(change).map((field) => {
         const writer = change.fields.find((one) => one.field === field)?.event ?? event;
-        const text = (row: typeof before) => row && valueText(field, row[field], reader.nameOf);
+        const text = (row: typeof before) => row && fieldText(field, row[field], reader.nameOf);
         return {
           field,
           label: labelOf(field),
@@ -194,14 +222,32 @@ export async function differenceOf(
   const runs = lateIn(log, Date.parse(from.time), Date.parse(to.time));
   // The sentence of a newer version quotes its data.
   const isShown = ({ type, version }: AnyEvent) =>
-    isKnownType(type) &&
-    version <= CATALOGUE[type].version &&
-    /^(peer|site|service|route|credential)\./.test(type) &&
-    reader.maySee(type);
+    isKnownType(type) && version <= CATALOGUE[type].version && reader.maySee(type);
   const late = await inSlices(tellLate(log, runs, reader.nameOf, isShown), signal);
+  const told = new Set(
+    all
+      .flatMap(({ event, fields }) => [event, ...fields.map((one) => one.event)])
+      .map((mark) => Number(mark?.position)),
+  );
+  const [after, until] = [from.position, to.position].sort((a, b) => a - b) as [Position, Position];
+  const others = [];
+  const range = { after, until, stream: 'config' } as const;
+  for await (const rows of search(log, reader, {
+    range,
+    kinds: undefined,
+    words: '',
+    about: undefined,
+    reverse: true,
+  }))
+    if (
+      others.push(...rows.filter(({ position }) => !told.has(position))) >= MAX_OTHER_EVENTS ||
+      signal.aborted
+    )
+      break;
   return {
     from,
     to,
+    other_events: others.slice(0, MAX_OTHER_EVENTS),
     total: all.length,
     ...(compared.effect && { effect: compared.effect }),
     ...(late && { late }),

@@ -3,6 +3,7 @@ import { lateLines } from '../../vocabulary/text/late-text.ts';
 import type { Change, Network } from '../answers.ts';
 import type { Query } from '../api.ts';
 import { EffectCard } from '../effect-card.tsx';
+import { EventTable } from '../event-list.tsx';
 import { counted } from '../format.ts';
 import { Author, Badge, Copyable, Empty, Link, Pending, Problem, Table, Time } from '../parts.tsx';
 import { useAnswer, useLoad, useSession } from '../session.ts';
@@ -92,6 +93,7 @@ export function ChangesPage({ network }: { readonly network: Network }) {
   });
   if (data === undefined) return <Pending error={error} />;
   const shown = network.sites.find(({ id }) => id === data.peer) ?? { id: data.peer };
+  const others = data.other_events ?? [];
   const untilNow = from === undefined || at === undefined;
   return (
     <div class="stack" aria-busy={stale}>
@@ -116,7 +118,9 @@ export function ChangesPage({ network }: { readonly network: Network }) {
           ))}
         </div>
       )}
-      {data.total === 0 && <Empty>No differences. Drag a mark on the timeline to compare other times.</Empty>}
+      {data.total + others.length === 0 && (
+        <Empty>No differences. Drag a mark on the timeline to compare other times.</Empty>
+      )}
       {data.effect && data.total > 0 && <EffectCard effect={data.effect} />}
       <ul class="stack">
         {data.changes.map((change) => (
@@ -128,6 +132,12 @@ export function ChangesPage({ network }: { readonly network: Network }) {
           These are the first {data.changes.length}. Move the marks closer together, or run arctic replay
           --diff-with.
         </Empty>
+      )}
+      {others.length > 0 && (
+        <section class="card" aria-label="Other changes">
+          <h3>Other changes</h3>
+          <EventTable events={others} />
+        </section>
       )}
       {untilNow && data.total > 0 && data.from.position > 0 && (
         <Copyable

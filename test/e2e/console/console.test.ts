@@ -167,6 +167,7 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     Changes: /service <img/,
     Traffic:
       /limited by its bandwidth limit.*Largest clients.*10\.91\.1\.2[\d.]+ [kM]B.*Throughput[\d.]+ [kM]bit\/s.*for the bandwidth limit[1-9][\d.]* ms\/s.*RTT[\d.]+ ms/,
+    Which: /Enter the address of a server/,
     Drift: /matched.*repaired.*rule 92.*unknown program/,
     Audit: /<img/,
     Health: /service-without-route.*Copy.*paris.*Not resumed.*0 MB of [\d.]+ MB/,
@@ -191,6 +192,17 @@ t.test('every page: wide and light, narrow and dark', async (t) => {
     await page.setViewportSize({ width: 1280, height: 820 });
     await page.emulateMedia({ colorScheme: 'light' });
   }
+});
+
+t.test('a form answers for one flow, by keyboard', async (t) => {
+  await open('Which');
+  await page.getByLabel('Server').fill('nowhere');
+  await enter('Port', '22');
+  t.ok(await sees('[role=alert]', /'nowhere' is not an IP address/));
+  await enter('Server', lab.host('server').address.ipv4);
+  t.ok(await sees('main [role=status]', /allowed/));
+  t.same(await violations(), []);
+  t.match(page.url(), /server=10\.91\..*port=22/, 'a colleague can open the same question');
 });
 
 t.test('a past moment has its limit; a drag zooms; times can be local', async (t) => {

@@ -1,6 +1,10 @@
 /** The history under read scopes, the samples, and the commands that the console offers. */
 import { execFileSync } from 'node:child_process';
 import t from 'tap';
+import { CATALOGUE } from '../../../events/catalogue.ts';
+import { samplesFor } from '../../../fixtures/histories/samples.ts';
+import { readerOf } from '../../../src/api/timeline/reader.ts';
+import { SCOPES } from '../../../src/commands/scopes.ts';
 import type { Change } from '../../../src/console/answers.ts';
 import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
@@ -79,6 +83,38 @@ t.test('each scope sees its own resources, and none sees a secret', async (t) =>
       (await get('/events', token)).body.events.length,
     );
   }
+});
+
+t.test('the console and an auditor see every kind of configuration event', async (t) => {
+  const types = Object.keys(CATALOGUE).filter((type) => CATALOGUE[type].stream === 'config');
+  const ofConsole = SCOPES.filter((scope) => scope.endsWith('.read') && scope !== 'audit.read');
+  for (const scopes of [ofConsole, ['audit.read']])
+    t.strictSame(
+      types.filter((type) => !readerOf(scopes, () => undefined).maySee(type)),
+      [],
+    );
+
+  const other = createHarness(t);
+  const credential = await other.bootstrap();
+  const token = await other.token(credential.client_id, credential.client_secret, ofConsole.join(' '));
+  const read = async (path: string) => (await other.send('GET', `/v1/timeline${path}`, { token })).body;
+  const keys = { 1: other.views.peers.list()[0].public_key, 2: other.views.peers.list()[0].public_key };
+  const missing = new Set(types);
+  for (const { type, entity, data } of samplesFor(keys).filter(({ type }) => missing.has(type))) {
+    const from = other.log.head;
+    other.log.append([{ type, entity, data }], {
+      actor: { kind: 'system', id: null, address: null },
+      correlationId: type,
+    });
+    const { events } = await read(`/events?order=desc&limit=9`);
+    const { total, other_events } = await read(`/difference?from=${from}`);
+    if (
+      events.some((one) => one.type === type) &&
+      (total > 0 || other_events.some((one) => one.type === type))
+    )
+      missing.delete(type);
+  }
+  t.strictSame([...missing], [], 'each is in Audit and in Changes');
 });
 
 t.test('no command deletes the host itself, or the cluster that it joined', async (t) => {

@@ -347,6 +347,37 @@ t.test('the console undoes the deletion of a route with its sites', async (t) =>
   t.match(undoCommand(changes[0], changes, { id: '' }), '--source-cidr 10.1.0.0/25 --dest-site rome');
 });
 
+t.test('the console shows and undoes the changes of sites and rules', async (t) => {
+  const { agent, apply, exported, good } = await cluster(t);
+  await apply({ sites: SITES });
+  await good('access deny --from paris,10.2.0.128/25 --to hq --ports 22,80 --yes');
+  const { client_id, client_secret } = JSON.parse(
+    await good('credentials create --scopes history.read --json'),
+  );
+  const token = await agent.token(client_id, client_secret);
+  const before = await exported();
+  for (const [line, label, shown] of [
+    ['sites link paris rome', 'layout of the sites', 'paris and rome'],
+    ['sites connect --branches-reach hub', 'layout of the sites', 'hub'],
+    ['sites connect --standby-hub rome', 'layout of the sites', 'rome'],
+    ['sites update rome --add-local-networks 10.2.99.0/24', 'site rome', '10.2.99.0/24'],
+    ['sites update rome --internet-through hub', 'site rome', 'hub'],
+    ['access allow --from rome --to paris', 'access rule 2', 'paris'],
+    ['access delete 1', 'access rule 1', '22,80'],
+  ]) {
+    const from = agent.log.head;
+    await good(`${line} --yes`);
+    const { changes, effect } = (await agent.send('GET', `/v1/timeline/difference?from=${from}`, { token }))
+      .body;
+    t.match(changes, { length: 1, 0: { label } }, line);
+    t.ok(effect.complete && changes[0].fields.some((one) => (one.after ?? one.before) === shown), shown);
+    await good(
+      `${undoCommand(changes[0], changes, { id: '' }).replace('arctic ', '').replace(" ''", '=')} --yes`,
+    );
+    t.strictSame(await exported(), before);
+  }
+});
+
 t.test('validate names each fault with its place', async (t) => {
   const home = createHome();
   t.teardown(() => home.remove());
