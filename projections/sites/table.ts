@@ -8,13 +8,15 @@ import type { Cidr, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import { addressHex, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { ALL_SITES, INTERNET } from '../../src/vocabulary/sites.ts';
 import { memoEach } from '../desired/memo.ts';
-import type { Connection, PeerView, SiteLayout, SitesView, SiteView } from '../views.ts';
+import type { Connection, PeerView, SiteLayout, SitesView, SiteView, Views } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
 
 export interface SiteTable {
   /** The networks of all sites, each once. */
   readonly networks: readonly Cidr[];
   siteOf(gateway: PeerId | undefined): SiteView | undefined;
+  /** The site that has exactly this network. */
+  ownerOf(cidr: string): SiteView | undefined;
   /** The prefix length of the narrowest network of a site that contains this network. */
   lengthAround(cidr: Cidr): number | undefined;
 }
@@ -24,8 +26,13 @@ export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
   const byGateway = new Map(all.flatMap((site) => site.gateways.map((id) => [id, site])));
   const lengths = [...new Set(networks.map(prefixLength))].sort((a, b) => b - a);
   let prefixes: ReadonlySet<string> | undefined;
+  let owners: ReadonlyMap<string, SiteView> | undefined;
   return {
     networks,
+    ownerOf(cidr) {
+      owners ??= new Map(all.toReversed().flatMap((site) => site.networks.map((one) => [one, site])));
+      return owners.get(cidr);
+    },
     siteOf: (gateway) => gateway && byGateway.get(gateway),
     lengthAround(cidr) {
       prefixes ??= new Set(networks.map((one) => `${addressHex(one)}/${prefixLength(one)}`));
@@ -39,6 +46,17 @@ export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
 
 export const isConnected = (sites: SitesView, entry: PeerId | undefined): boolean =>
   sites.layout !== undefined && tableOf(sites).siteOf(entry) !== undefined;
+
+/** The site, if it is a branch and this gateway belongs to another one. */
+export function otherBranch(
+  views: Pick<Views, 'sites'>,
+  gateway: PeerId,
+  site: SiteId | undefined,
+): SiteId | undefined {
+  const sites = views.sites();
+  const [own, hub] = [tableOf(sites).siteOf(gateway)?.id, sites.layout?.hub_id];
+  return hub && own && own !== hub && site !== hub && site !== own ? site : undefined;
+}
 
 /** Whether the table of sites ranks the routes of this entry (desired/precedence.ts). */
 export const isRankedBySites = (sites: SitesView, entry: PeerId | undefined): boolean =>

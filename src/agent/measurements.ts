@@ -1,8 +1,10 @@
 /** Wires the measurements to the counters of the engines and the kernel. */
+
 import { join } from 'node:path';
 import { listedKeys } from '../../projections/access/listing.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
+import { otherBranch, tableOf } from '../../projections/sites/table.ts';
 import { oncePerTick } from '../engines/once-per-tick.ts';
 import type { TproxyService } from '../engines/tproxy/contract.ts';
 import { createAccessCounts } from '../measurements/access/counts.ts';
@@ -48,6 +50,8 @@ export function wireMeasurements(core: Core) {
             const now = await classes();
             return (client, server, traffic) => findRoute(now, client, server, traffic);
           },
+          farSiteOf: (cidr) =>
+            otherBranch(views, core.identity.peerId, tableOf(views.sites()).ownerOf(cidr)?.id),
           isLive: (key) =>
             (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
           access: { keys, take: createAccessCounts({ clock, nft: kernel.nft, relay: engine, keys }) },

@@ -2,7 +2,7 @@
 import type { Answer } from '../../cli/answers.ts';
 import type { Query } from './api.ts';
 import { sizeText } from './format.ts';
-import { Empty, NeedsScope, Pending, Table } from './parts.tsx';
+import { Empty, NeedsScope, Pending, Table, Time } from './parts.tsx';
 import { useLoad, useSession } from './session.ts';
 
 const MOST_USERS = 5;
@@ -25,7 +25,9 @@ export function LargestUsers({ host, of, range, version }: Props) {
   const by = 'service' in of ? 'client' : 'service';
   const isAllowed = by === 'service' || api.may('history.read');
   const { data, error } = useLoad([host, of, range], version, async () =>
-    isAllowed ? api.get('/v1/usage', { by, ...of, ...range, limit: MOST_USERS }, { host }) : undefined,
+    isAllowed
+      ? api.get('/v1/usage', { by, ...of, ...range, exact: 'true', limit: MOST_USERS }, { host })
+      : undefined,
   );
   const row = (name: string, received: number, sent: number) => (
     <tr key={name}>
@@ -49,7 +51,9 @@ export function LargestUsers({ host, of, range, version }: Props) {
           {rows.map((one) => row(one.name ?? one.key ?? 'all others', one.received_bytes, one.sent_bytes))}
           {by === 'service' && received !== null && sent !== null && row('total on the link', received, sent)}
         </Table>
-        <p class="muted">{clients && NO_CLIENTS[clients]}</p>
+        <p class="muted">
+          <Time of={data.since} /> to <Time of={data.until} />. {clients && NO_CLIENTS[clients]}
+        </p>
       </>
     );
   };

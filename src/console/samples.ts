@@ -16,6 +16,6 @@ export function aligned(samples: Samples | undefined, metric: Metric, times: rea
   return times.map((time) => {
     const distance = (at: number) => Math.abs((samples?.times[at] ?? Number.POSITIVE_INFINITY) - time);
     while (distance(index + 1) < distance(index)) index += 1;
-    return distance(index) <= (samples?.step_ms ?? TICK_MS) ? (samples?.[metric][index] ?? null) : null;
+    return distance(index) <= (samples?.step_ms ?? TICK_MS) ? (samples?.[metric]?.[index] ?? null) : null;
   });
 }

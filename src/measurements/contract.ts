@@ -89,6 +89,8 @@ type NameOf = (id: string) => string | undefined;
 
 export interface UsageQuery extends Period {
   readonly by: UsageAnswer['by'];
+  /** Within the last hour, the period is not widened to whole minutes. */
+  readonly exact?: boolean | undefined;
   readonly serviceId?: string | undefined;
   readonly peerId?: string | undefined;
   /** Of the named rows. It does not apply to days. */
@@ -126,7 +128,8 @@ export interface Measurements {
   usage(query: UsageQuery): Work<UsageAnswer>;
   speed(query: SpeedQuery): Work<SpeedAnswer>;
   /** Of a service or peer. */
-  series(id: string | undefined, period: Period): Work<SeriesAnswer>;
+  /** With `farSite`, the answer has `between_branches` too. */
+  series(id: string | undefined, period: Period, farSite?: string): Work<SeriesAnswer>;
   /** Bits a second in both directions, by service or peer. Null if that time was not measured. */
   ratesAt(time: number): Work<(id: string) => number | null>;
   /** The use of each route of a service that enters here. A route counts from `since`, when this host got its present form. */

@@ -20,9 +20,14 @@ export interface Subject {
   readonly side: Side;
   /** Only of an uplink, which has neither peer nor service. Its bytes are also in the lines to the peers. */
   readonly uplink?: string;
+  /** Only of the payload that this branch's clients exchange with that other branch, on any path. It is also in the services. */
+  readonly farSite?: string;
 }
 
-/** The second word of a key is empty, except for an uplink. */
+/** No name of an interface has it. */
+const FAR_SITE = '/';
+
+/** The second word of a key is empty, except for an uplink or a far site. */
 export const subjectOf = (peerId: string, serviceId = '', side: Side = 'entry'): Subject => ({
   key: `${peerId}  ${serviceId} ${side}`,
   peerId,
@@ -31,11 +36,14 @@ export const subjectOf = (peerId: string, serviceId = '', side: Side = 'entry'):
 });
 
 export function subjectAt(key: string): Subject {
-  const [peerId = '', uplink, serviceId = '', side] = key.split(' ');
-  return { key, peerId, serviceId, side: side === 'exit' ? 'exit' : 'entry', ...(uplink && { uplink }) };
+  const [peerId = '', name, serviceId = '', side] = key.split(' ');
+  const other = name && (name.startsWith(FAR_SITE) ? { farSite: name.slice(1) } : { uplink: name });
+  return { key, peerId, serviceId, side: side === 'exit' ? 'exit' : 'entry', ...other };
 }
 
 export const subjectOfUplink = (name: string): Subject => subjectAt(` ${name}  entry`);
+/** The engines give one sum for a flow, so its cell has both directions in `BYTES.out`. */
+export const subjectOfSite = (id: string): Subject => subjectAt(` ${FAR_SITE}${id}  entry`);
 
 /** The places of the figures in a cell. The file stores them in this order, so a new figure takes a new place. */
 export const BYTES = { out: 0, in: 1 } as const;

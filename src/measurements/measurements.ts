@@ -15,7 +15,7 @@ import { clientAccess, type Sources } from './answers/sources.ts';
 import { speedOf } from './answers/speed.ts';
 import { usageOf } from './answers/usage.ts';
 import type { Measurements } from './contract.ts';
-import { emptyInterval } from './interval.ts';
+import { BYTES, count, emptyInterval, figuresOf, subjectOfSite } from './interval.ts';
 import { createRecent } from './recent.ts';
 import { createRecorder, type RecorderDeps } from './recorder.ts';
 import { createLedger, type LedgerDeps } from './routes/ledger.ts';
@@ -40,6 +40,9 @@ export function createMeasurements(
     ...deps,
     keepsClients: clientDays > 0,
     onReading(until, reading, flows = []) {
+      // Booking takes several turns of the event loop, so these are the flows of the previous reading.
+      for (const [site, bytes] of ledger.takeBySite())
+        count(figuresOf(reading.cells, subjectOfSite(site)), BYTES.out, bytes);
       recent.add(until, reading);
       store.add(until, reading);
       void access.readIfDue();
@@ -84,7 +87,7 @@ export function createMeasurements(
     recentClients: recent.clients,
     usage: (query) => usageOf(sources(), query),
     speed: (query) => speedOf(sources(), query),
-    series: (id, period) => seriesOf(sources(), id, period),
+    series: (id, period, farSite) => seriesOf(sources(), id, period, farSite),
     ratesAt: (time) => ratesAt(sources(), time),
     accessUses: () => access.uses(store.reading),
     routeUsage: (serviceId) => ledger.usageOf(serviceId, store.reading, recorder.present()),

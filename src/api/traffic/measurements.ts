@@ -2,10 +2,11 @@
 import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { otherBranch } from '../../../projections/sites/table.ts';
 import { covers } from '../../commands/scopes.ts';
 import type { Period } from '../../measurements/contract.ts';
 import { inSlices } from '../../scheduling/slices.ts';
-import type { Position } from '../../vocabulary/brand.ts';
+import type { PeerId, Position } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { zoneNamed } from '../../vocabulary/time/zone.ts';
@@ -33,6 +34,12 @@ const UsageQuery = Type.Object(
     service: Type.Optional(ServiceIdField),
     peer: Type.Optional(PeerIdField),
     limit: limit('The maximum number of rows, except when grouping by day. The default is 100.'),
+    exact: Type.Optional(
+      Type.Boolean({
+        description:
+          'Do not widen a period of the last hour to whole minutes. It then names only the 10 largest clients of every 2 s.',
+      }),
+    ),
     zone: Type.Optional(
       Type.String({ maxLength: 64, description: 'The IANA time zone of the days; UTC by default.' }),
     ),
@@ -116,6 +123,7 @@ export function measurementEndpoints(app: App, context: ApiContext): void {
     const work = measurements.usage({
       ...ordered(periodIn(request.query, 30 * 24 * HOUR_MS)),
       by,
+      exact: request.query.exact,
       serviceId: service,
       peerId: peer,
       limit: limitOf(request.query),
@@ -154,6 +162,17 @@ export function measurementEndpoints(app: App, context: ApiContext): void {
   );
 
   app.get('/v1/traffic/samples', { schema: { querystring: SamplesQuery } }, (request, reply) =>
-    inSlices(measurements.series(request.query.id, periodIn(request.query, 3 * HOUR_MS)), clientGone(reply)),
+    inSlices(
+      measurements.series(
+        request.query.id,
+        periodIn(request.query, 3 * HOUR_MS),
+        otherBranch(
+          context.views,
+          identity.peerId,
+          context.views.peers.get(request.query.id as PeerId)?.site_id,
+        ),
+      ),
+      clientGone(reply),
+    ),
   );
 }

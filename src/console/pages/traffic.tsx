@@ -17,10 +17,21 @@ const MOST_EVENTS = 100;
 
 /** Only the sender sees loss and waits for the limit, so each direction comes from its own end. The far end's line comes first. */
 function plotsOf(near: Samples, far: Samples | undefined) {
-  const both = (metric: Metric) => [aligned(far, metric, near.times), near[metric]];
+  const both = (metric: Exclude<Metric, 'between_branches'>) => [
+    aligned(far, metric, near.times),
+    near[metric],
+  ];
   const unit = (name: string) => (value: number) => `${rounded(value)} ${name}`;
   const whole = (value: number) => (Number.isInteger(value) ? String(value) : '');
+  const ofFar = aligned(far, 'between_branches', near.times);
+  const total = near.between_branches?.map((bits, at) => (bits === null ? null : bits + (ofFar[at] ?? 0)));
+  const together = total
+    ? [{ title: 'Throughput on any path, both directions', lines: [total], text: rateText, isWide: true }]
+    : [];
+  // Two branches without a link exchange everything through the hub.
+  if (total && !near.round_trip.some(Boolean) && !near.sent.some(Boolean)) return together;
   return [
+    ...together,
     { title: 'Throughput', lines: [near.received, near.sent], text: rateText, isWide: true },
     { title: 'Waiting for the bandwidth limit', lines: both('limit_wait'), text: unit('ms/s') },
     { title: 'Open connections', lines: [near.connections], text: whole },
@@ -128,12 +139,14 @@ export function TrafficPage({ network }: { readonly network: Network }) {
           <Empty>No measurements in this period.</Empty>
         ) : (
           <div class="plots">
-            <LargestUsers
-              host={service?.source_peer_id ?? near}
-              of={service ? { service: id } : { peer: id }}
-              range={range}
-              version={version}
-            />
+            {data.plots.length > 1 && (
+              <LargestUsers
+                host={service?.source_peer_id ?? near}
+                of={service ? { service: id } : { peer: id }}
+                range={range}
+                version={version}
+              />
+            )}
             {data.plots.map((plot) => (
               <Plot
                 key={plot.title}

@@ -31,6 +31,7 @@ interface Point {
   ms: number;
   readonly payload: Figures;
   readonly path: Figures;
+  farBytes: number;
 }
 
 const perSecond = (place: number, factor: number) => (point: Point) =>
@@ -47,8 +48,15 @@ const SERIES = {
   loss: ({ path }: Point) => Math.min(100, (100 * at(path, PATH.resentBytes)) / at(path, PATH.linkBytes)),
 };
 
+const between_branches = ({ farBytes, ms }: Point): number => (farBytes * 8_000) / ms;
+
 /** The answer begins with the first measurement, and ends with the last. Without `id` it has all services. */
-export function* seriesOf(sources: Sources, id: string | undefined, asked: Period): Work<SeriesAnswer> {
+export function* seriesOf(
+  sources: Sources,
+  id: string | undefined,
+  asked: Period,
+  farSite?: string,
+): Work<SeriesAnswer> {
   const { store, recent, present } = sources;
   const first = recent.since() ?? present;
   const since = Math.max(asked.since, Math.min(first, store.oldest()));
@@ -64,8 +72,9 @@ export function* seriesOf(sources: Sources, id: string | undefined, asked: Perio
     id === undefined || serviceId === id || serviceId === '' || peerId === id;
   function visit({ start, end, ms, cells }: Dated): void {
     const peers = new Set([id]);
-    const sum: Point = { ms, payload: [], path: [] };
+    const sum: Point = { ms, payload: [], path: [], farBytes: 0 };
     for (const { subject, figures } of cells.values()) {
+      if (farSite && subject.farSite === farSite) sum.farBytes += bytesOf(figures);
       if (subject.serviceId === '') continue;
       addFigures(sum.payload, figures);
       peers.add(subject.peerId);
@@ -78,7 +87,8 @@ export function* seriesOf(sources: Sources, id: string | undefined, asked: Perio
     const isLong = end - start > step && from < to;
     const middle = Math.floor(indexAt((start + end) / 2));
     for (let index = isLong ? from : middle; index < (isLong ? to : middle + 1); index += 1) {
-      const point = entryOf(points, index, () => ({ ms: 0, payload: [], path: [] }));
+      const point = entryOf(points, index, () => ({ ms: 0, payload: [], path: [], farBytes: 0 }));
+      point.farBytes += sum.farBytes;
       point.ms += ms;
       addFigures(point.payload, sum.payload);
       addFigures(point.path, sum.path);
@@ -97,7 +107,7 @@ export function* seriesOf(sources: Sources, id: string | undefined, asked: Perio
     step_ms: step,
   };
   const series = [];
-  for (const [name, read] of Object.entries(SERIES)) {
+  for (const [name, read] of Object.entries({ ...SERIES, ...(farSite && { between_branches }) })) {
     const values = yield* mapping(indexes, (index) => {
       const point = points.get(index);
       const value = point?.ms ? read(point) : Number.NaN;

@@ -9,6 +9,7 @@ import {
   type Cell,
   coveredMs,
   DAY_MS,
+  type Dated,
   entryOf,
   type Figures,
   HOUR_MS,
@@ -81,9 +82,12 @@ function calendarOf(timeZone: string): (time: number) => string {
 const MOST_SUMS = 40_000;
 
 export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer> {
-  const { store, present } = sources;
+  const { store, recent, present } = sources;
   const { by, serviceId, peerId, nameOf } = query;
-  const period = periodOf(sources, query);
+  const isRecent = query.exact === true && query.since >= (recent.since() ?? present);
+  const period = isRecent
+    ? { since: query.since, until: Math.min(query.until, present) }
+    : periodOf(sources, query);
   const dateOf = by === 'day' ? calendarOf(query.zone) : undefined;
   const clients = watchClients(sources, period, by === 'client');
   const total = emptySum();
@@ -104,7 +108,7 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
     }
     if (period.since <= last) sumOf(dateOf(last));
   }
-  const scan = store.scan(period, { wanted, clients: clients.areWanted, splits }, (interval) => {
+  function visit(interval: Dated): void {
     const day = dateOf && sumOf(dateOf(interval.start));
     for (const sum of day ? [total, day] : [total]) {
       sum.ms += coveredMs(interval, interval.ms);
@@ -113,6 +117,7 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
     clients.see(interval);
     for (const cell of interval.clients?.values() ?? []) addCell(sumOf(cell.address), cell);
     for (const cell of interval.cells.values()) {
+      if (cell.subject.farSite !== undefined) continue;
       if (cell.subject.uplink !== undefined) {
         addCell(entryOf(uplinks, cell.subject.uplink, emptySum), cell);
         continue;
@@ -121,7 +126,10 @@ export function* usageOf(sources: Sources, query: UsageQuery): Work<UsageAnswer>
       const key = by === 'peer' ? cell.subject.peerId : by === 'service' ? cell.subject.serviceId : '';
       if (day ?? key) addCell(day ?? sumOf(key), cell);
     }
-  });
+  }
+  const scan = isRecent
+    ? recent.scan(period, wanted, visit, clients.areWanted)
+    : store.scan(period, { wanted, clients: clients.areWanted, splits }, visit);
   for (const _ of scan) {
     if (by === 'client' && sums.size > MOST_SUMS) {
       const kept = (yield* largest()).slice(0, MOST_SUMS / 2);

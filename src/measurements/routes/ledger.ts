@@ -22,12 +22,14 @@ type FindRoute = (
   client: string,
   server: string,
   traffic: Traffic,
-) => { readonly key: string; readonly service_id: string } | undefined;
+) => { readonly key: string; readonly service_id: string; readonly dest_cidr?: string | null } | undefined;
 
 export interface LedgerDeps {
   readonly clock: Pick<Clock, 'monotonic'>;
   /** For the routes that the kernel holds now. */
   readonly routeFinder: () => Promise<FindRoute>;
+  /** The other branch that has this network, if this host is a branch's gateway. */
+  readonly farSiteOf?: (cidr: string) => string | undefined;
   /** Whether a route or service still exists. */
   readonly isLive: (key: string) => boolean;
   /** When the agent's previous run began. */
@@ -43,11 +45,12 @@ function readUse(file: MeasurementFile, key: string): Use | undefined {
   return row && { last: row.last, days: row.days.split(',').map((bytes) => Number(bytes) || 0) };
 }
 
-export function createLedger({ clock, routeFinder, isLive, lastStart }: LedgerDeps) {
+export function createLedger({ clock, routeFinder, farSiteOf, isLive, lastStart }: LedgerDeps) {
   const unsaved = new Map<string, Use>();
   let spans: readonly Period[] = [];
   /** The routes whose use on `day` is in the file. */
   const savedToday = new Set<string>();
+  let bySite = new Map<string, number>();
   let day = 0;
   let savedAt: number | undefined;
   let sweptOn: number | undefined;
@@ -67,7 +70,10 @@ export function createLedger({ clock, routeFinder, isLive, lastStart }: LedgerDe
       if (server === undefined) return book(serviceId, 0);
       // A connection may outlive its route, and a service's interface needs none.
       const route = find(client, server, { protocol: Number(protocol), port: Number(port) });
-      return route?.service_id === serviceId && book(route.key, Number(bytes));
+      if (route?.service_id !== serviceId) return undefined;
+      const site = route.dest_cidr && farSiteOf?.(route.dest_cidr);
+      if (site) bySite.set(site, (bySite.get(site) ?? 0) + Number(bytes));
+      return book(route.key, Number(bytes));
     });
   }
 
@@ -119,6 +125,13 @@ export function createLedger({ clock, routeFinder, isLive, lastStart }: LedgerDe
       if (until - ms >= EARLIEST && ms > 0) spans = addSpan(spans, { since: until - ms, until });
       if (day !== Math.floor(until / DAY_MS)) savedToday.clear();
       day = Math.floor(until / DAY_MS);
+    },
+
+    /** The bytes of each far site since the last call. */
+    takeBySite(): ReadonlyMap<string, number> {
+      const taken = bySite;
+      bySite = new Map();
+      return taken;
     },
 
     async save(file: MeasurementFile, all: boolean, isIdle: boolean): Promise<void> {

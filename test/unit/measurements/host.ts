@@ -43,7 +43,8 @@ export function createHost(t: Test, directory = mkdtempSync(join(tmpdir(), 'arct
         endOf: (id) => host.endOf(id),
         freeBytes: () => host.freeBytes(),
         // Each server has a route of its own.
-        routeFinder: async () => (_client, key) => ({ key, service_id: 'web' }),
+        routeFinder: async () => (_client, key) => ({ key, service_id: 'web', dest_cidr: key }),
+        farSiteOf: (cidr) => (cidr.startsWith('site') ? cidr : undefined),
         isLive: (key) => host.isLive(key),
         lastStart: host.lastStart,
       },

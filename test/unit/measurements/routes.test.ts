@@ -3,7 +3,8 @@ import { statSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import t from 'tap';
 import type { Counted } from '../../../src/measurements/contract.ts';
-import { createHost, download, type Host, NOTHING } from './host.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
+import { ALWAYS, createHost, download, type Host, NOTHING } from './host.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
@@ -40,6 +41,40 @@ t.test('a route has the bytes of a week and its last use, across restarts', asyn
     unused_seconds: 3_600,
     last_used_at: null,
   });
+});
+
+t.test('a branch has its traffic with each other branch, and no sum counts it twice', async (t) => {
+  const host = createHost(t);
+  await host.start();
+  const traffic = {
+    ...download(1_500_000),
+    ...{ flows: flows('01 site1 6 443 1000000,01 site2 6 443 500000,').flows },
+  };
+  for (let left = 60; left > 0; left -= 1) await host.pass(2_000, traffic);
+  const rateOf = () => atOnce(host.measurements.series('rome', ALWAYS, 'site1')).between_branches.at(-1);
+  t.equal(rateOf(), 4e6);
+  await host.stop();
+  await host.start();
+  t.equal(rateOf(), 4e6, 'also from the file');
+  t.match(host.usage({ by: 'peer' }), {
+    uplinks: undefined,
+    total: { sent_bytes: 0, line_sent_bytes: 0, received_bytes: 9e7 },
+  });
+});
+
+t.test('a recent period has exactly its own clients', async (t) => {
+  const host = createHost(t);
+  await host.start();
+  await host.pass(2_000, download(5, '10.1.0.5'));
+  await host.pass(2_000, download(7, '10.1.0.7'));
+  await host.pass(2_000, download(9, '10.1.0.9'));
+  const { rows } = host.usage({
+    by: 'client',
+    exact: true,
+    since: host.now - 4_000,
+    until: host.now - 2_000,
+  });
+  t.match(rows, { length: 1, 0: { key: '10.1.0.7', download_bytes: 7 } });
 });
 
 t.test('a use under a clock that was ahead does not lie in the future', async (t) => {
