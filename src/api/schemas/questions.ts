@@ -137,7 +137,7 @@ const Flow = Type.Object(
   {
     ...strict,
     description:
-      'The result for the client, by the configuration and the members that are down. The routes beside it are those of its entry.',
+      'The result for the client, by the configuration and the members that are down. The routes are those of its entry.',
   },
 );
 

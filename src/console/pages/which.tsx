@@ -83,6 +83,9 @@ export function WhichPage({ network }: { readonly network: Network }) {
               )}
             </p>
           )}
+          {found.others.some(({ reason }) => reason === 'other_source' || reason === 'other_traffic') && (
+            <p class="muted">Another route takes a part of this traffic. Enter the client and the port.</p>
+          )}
           {found.access?.others.map((other) => (
             <p key={other.key} class="muted">
               For a part of this traffic: {namedRuleText(other)}

@@ -199,6 +199,7 @@ t.test('a form answers for one flow, by keyboard', async (t) => {
   await page.getByLabel('Server').fill('nowhere');
   await enter('Port', '22');
   t.ok(await sees('[role=alert]', /'nowhere' is not an IP address/));
+  await page.getByLabel('Client').fill(lab.host('client').address.ipv4);
   await enter('Server', lab.host('server').address.ipv4);
   t.ok(await sees('main [role=status]', /allowed/));
   t.same(await violations(), []);
