@@ -22,8 +22,10 @@ export interface Context {
   changeConfig(change: (config: Config) => Config): Promise<Config>;
   /** For what every member answers alike: the next one is asked when one is down. */
   client(): Promise<Client>;
-  /** For what belongs to one host, such as its log and the positions in it: that host answers, or nobody. */
+  /** For reads from one member's log: the first one that responds answers them all. With a log position, only the default peer does. */
   hostClient(defaultTimeoutMs?: number): Promise<Client>;
+  /** For what concerns the default peer itself: that host answers, or nobody. */
+  pinnedClient(): Promise<Client>;
   /** A client for one address, with no regard to `--url` and `--peer`. */
   clientFor(url: string, config?: Config): Promise<Client>;
   /** A client for an entry that is not saved yet. It uses that entry's credential, whatever token the environment has. */

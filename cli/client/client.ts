@@ -223,6 +223,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
       endpoints = [endpoint, ...endpoints.filter((one) => one !== endpoint)];
       answered = endpoint;
     }
+    if (target.staysWithOne) endpoints = endpoints.filter(({ peerId }) => peerId === endpoint.peerId);
     if (cluster === undefined || endpoint.peerId === undefined || target.endpoints.length < 2) return;
     const { cluster_id, default_peer, peers } = cluster;
     const instead = endpoint.peerId !== default_peer;

@@ -229,8 +229,9 @@ export async function createContext(input: Input, around: Surroundings): Promise
     client: () => sharedClient('cluster'),
     hostClient(ms = defaultTimeoutMs) {
       defaultTimeoutMs = ms;
-      return sharedClient('host');
+      return sharedClient(input.hasPosition() ? 'host' : 'any one');
     },
+    pinnedClient: () => sharedClient('host'),
     clientFor: (to, using) => connect(to, { using }),
     clientAs(cluster) {
       const using = {

@@ -17,6 +17,8 @@ export interface Target {
   readonly endpoints: readonly Endpoint[];
   /** An address the person gave that the configuration does not know: whose it is must be asked first. */
   readonly unknown: boolean;
+  /** The member that answers first gets all further requests. */
+  readonly staysWithOne?: boolean;
 }
 
 const DEFAULT_URL = 'http://localhost:8080';
@@ -59,8 +61,8 @@ function clusterOf(config: Config, base: string): ConfigCluster | undefined {
 export const currentCluster = (config: Config): ConfigCluster | undefined =>
   config.current_cluster === undefined ? undefined : config.clusters[config.current_cluster];
 
-/** Who may answer: any member, or only the default peer. Each host has a log, a kernel and connections of its own. */
-export type Reach = 'cluster' | 'host';
+/** Who may answer: any member, the first one that responds, or only the default peer. Each host has a log and a kernel of its own. */
+export type Reach = 'cluster' | 'any one' | 'host';
 
 /** Endpoints in order: the default peer's, then the other peers'; the last good one before all. */
 function ordered(cluster: ConfigCluster, reach: Reach, lastGood: string | undefined): readonly Endpoint[] {
@@ -107,7 +109,7 @@ export function chooseTarget(
   }
   const cluster = currentCluster(config);
   const endpoints = cluster === undefined ? [] : ordered(cluster, reach, lastGood(cluster.cluster_id));
-  if (endpoints.length > 0) return { cluster, endpoints, unknown: false };
+  if (endpoints.length > 0) return { cluster, endpoints, unknown: false, staysWithOne: reach === 'any one' };
   return {
     cluster,
     endpoints: [{ base: DEFAULT_URL, peerId: undefined, peerName: undefined }],

@@ -127,7 +127,7 @@ export const init: Run = async (context, input) => {
 };
 
 export const resume: Run = async (context) => {
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   await context.confirm(
     `Allow changes on ${await askedHostText(client)} without waiting for the members that have not ` +
       'responded? If one of those members later returns with changes that are newer than the backup, ' +

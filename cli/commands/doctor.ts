@@ -10,7 +10,7 @@ import type { Client } from '../client/client.ts';
 import { currentCluster } from '../client/target.ts';
 import { isThisHost } from '../client/this-host.ts';
 import type { Run } from '../command.ts';
-import { type AgentSettings, readAgentSettings, urlHere } from '../config/agent-settings.ts';
+import { type AgentSettings, hasAgentFiles, readAgentSettings, urlHere } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { type Asked, askAgent, askReadiness, triedOf } from '../doctor/agent-facts.ts';
 import { bySite } from '../doctor/by-site.ts';
@@ -123,9 +123,15 @@ async function rememberedPeers(context: Context, ports: PeerPorts): Promise<Fact
   }));
 }
 
+/** This machine has no agent, and is logged in to a cluster of other hosts. */
+async function isWorkstation({ url, env, config }: Context): Promise<boolean> {
+  const endpoints = currentCluster(await config())?.peers.flatMap((one) => one.endpoints) ?? [];
+  return url === undefined && endpoints.length > 0 && !endpoints.some(isThisHost) && !hasAgentFiles(env);
+}
+
 async function connect(context: Context, local: boolean): Promise<{ client: Client; url: string }> {
   if (!local || context.url !== undefined) {
-    const client = await context.client();
+    const client = await context.hostClient();
     return { client, url: client.endpoint().base };
   }
   const url = urlHere(readAgentSettings(context.env).settings);
@@ -138,7 +144,10 @@ export async function examine(
   options: { readonly full: boolean; readonly forwarded: boolean },
 ): Promise<Report> {
   const gaps: string[] = [];
-  const elsewhere = (context.url !== undefined && !isThisHost(context.url)) || options.forwarded;
+  const elsewhere =
+    (context.url !== undefined && !isThisHost(context.url)) ||
+    options.forwarded ||
+    (await isWorkstation(context));
   const side = elsewhere ? undefined : await hostSide(context, options.full, gaps);
   const peerPorts = side?.ports ?? DEFAULT_PORTS;
   const { client, url } = await connect(context, !elsewhere);
@@ -169,7 +178,7 @@ export async function examine(
     facts = { ...facts, ...(peers === undefined || peers.length === 0 ? {} : { peers }) };
     gaps.push('license, reconcilers, services and drift: the agent does not respond');
   } else if (agent.bootstrapped === true) {
-    asked = await askAgent(context, client, agent, peerPorts);
+    asked = await askAgent(context, client, agent, side?.ports);
     facts = { ...facts, ...asked.facts };
     const isBackedUp =
       read && !read.hidden && facts.ownRole ? hasBackup(read.dataDir, facts.ownRole.peerId) : undefined;

@@ -261,7 +261,8 @@ export const drift: Run = async (context, input) => {
     throw usageFailure(
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
-  const client = await context.hostClient();
+  // Scripts watch one host by the exit code.
+  const client = await (all ? context.hostClient() : context.pinnedClient());
   if (isFile && all && !client.reachesMembers) throw usageFailure(ONE_HOST);
   const question = { isFile, query: at === undefined ? { since } : { at }, asksAll: all };
   const exit = await look(context, client, question);

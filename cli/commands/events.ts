@@ -161,7 +161,7 @@ export const tail: Run = async (context, input) => {
     throw usageFailure('give either --after or --lines, not both.');
   if (after !== undefined && after < 0) throw usageFailure('--after must not be negative.');
   const since = readBound(context, input, 'since');
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   const filters = { ...(await filtersOf(context, input, client)), since };
   const write = await printer(context, client);
   const cursorFile = input.text('cursor-file');

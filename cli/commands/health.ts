@@ -3,7 +3,7 @@ import type { Run } from '../command.ts';
 import { show } from '../fields.ts';
 
 export const health: Run = async (context, input) => {
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   const exits = input.flag('exits');
   const ready = exits || input.flag('readyz');
   const { status, body: answer } = await client.call('GET', ready ? '/readyz' : '/livez', {

@@ -83,7 +83,7 @@ function place(address: string, gateway: string, networks: readonly LocalNetwork
 }
 
 export const keepalived: Run = async (context, input) => {
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   const [{ sites }, identity, peers] = await Promise.all([
     client.get('/v1/sites'),
     client.get('/v1/cluster/identity'),

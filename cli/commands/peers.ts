@@ -288,7 +288,7 @@ export const remove: Run = async (context, input) => {
 };
 
 export const removeSelf: Run = async (context, input) => {
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   const identity = await client.get('/v1/cluster/identity');
   const id = show(identity, 'peer_id');
   const question = `Take ${await askedHostText(client)} out of cluster ${show(identity, 'cluster_id')}?`;

@@ -46,7 +46,7 @@ function outcomeText(answer: AnswerTo<'POST /v1/cluster/rewind'>, isShown: boole
 }
 
 export const rewind: Run = async (context, input) => {
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   const members = input.flag('members');
   const choice = { members, ...(input.toggle('repeat') === false && { repeat: false }) };
   const isDryRun = input.flag('dry-run');

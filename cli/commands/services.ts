@@ -214,7 +214,7 @@ async function noteFailureAction(
 
 export const create: Run = async (context, input) => {
   // Without a source it starts at the default peer, not at whoever answers in its place.
-  const client = await (input.text('source-peer') === undefined ? context.hostClient() : context.client());
+  const client = await (input.text('source-peer') === undefined ? context.pinnedClient() : context.client());
   const body = await givenSettings(input, client);
   const change = { method: 'POST', path: '/v1/services', body } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;

@@ -1,51 +1,25 @@
-import type { Static } from 'typebox';
-import { storyOf } from '../../projections/verdict/merge.ts';
-import { indexRoster, rosterOf } from '../../projections/verdict/roster.ts';
-import { siteStates } from '../../projections/verdict/site-states.ts';
-import { withJoinedOutages } from '../../projections/verdict/site-text.ts';
-import type { Incident } from '../../projections/verdict/story.ts';
-import type { StatusOfAll } from '../../src/api/schemas/members.ts';
-import type { Status } from '../../src/api/schemas/questions.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
-import type { BriefService, Immutable } from '../answers.ts';
-import { connectedSites } from '../client/site-support.ts';
 import type { Run } from '../command.ts';
-import { Refusal, usageFailure } from '../failure.ts';
-import type { Checked } from '../members/entry-states.ts';
+import { orRefusal, Refusal, usageFailure } from '../failure.ts';
+import { askMembers } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
-import { askHosts, checkedServices, evidenceIn, listed, problemsOf, type Report } from '../status/reports.ts';
+import { answersOf, type Hosts } from '../status/each-member.ts';
 import { layOut } from '../status/screen.ts';
 import {
   changeSection,
   commandSection,
   driftSection,
-  hostSection,
-  noteSections,
-  outageSections,
-  pathSections,
+  hostSections,
+  memberSections,
   peerSection,
   problemSection,
   refused,
   serviceSection,
-  versionSection,
 } from '../status/sections.ts';
 import { siteTable } from '../text/sites.ts';
 import { entry } from '../text/story.ts';
 import { statusAt } from './status-at.ts';
-
-const atEntry = ({ entry: { state }, ...service }: Checked<BriefService>) => ({
-  ...service,
-  verdict: state ? service.verdict : undefined,
-  carried_by: state?.carried_by,
-});
-
-const asJson = (report: Report, incidents: readonly Incident[]): Immutable<Static<typeof Status>> => ({
-  cluster: report.cluster,
-  services: report.services instanceof Refusal ? null : report.services,
-  activity: report.activity instanceof Refusal ? null : report.activity,
-  incidents,
-});
 
 export const status: Run = async (context, input) => {
   const since = readBound(context, input, 'since');
@@ -62,67 +36,57 @@ export const status: Run = async (context, input) => {
       'a log position is specific to one host, so you cannot use a position with --all. Give a time instead.',
     );
   const client = await context.hostClient();
-  const list = await connectedSites(client);
-  const { own, hosts } = await askHosts(client, list, since, all);
-  const { cluster, services, activity } = own;
-  const roster = rosterOf(listed(services), cluster.peers, list);
-  const story = storyOf(evidenceIn(roster, hosts));
-  const checked = checkedServices(own, hosts);
-  const sites =
-    list &&
-    siteStates({ ...list, peers: cluster.peers, services: checked.map(atEntry), incidents: story.incidents });
-  /** The hosts whose paths and notes are shown. */
-  const shown = hosts.filter(({ is_local }) => all || is_local);
-  const answers: Immutable<Static<typeof StatusOfAll>['members']> = shown.map((one) => ({
-    ...one,
-    answer: one.answer && asJson(one.answer, problemsOf(roster, one)),
-  }));
-
   const { output, clock } = context;
+  const isText = output.format === 'table';
+  const state = await client.get('/v1/status', { query: { details: details || all || !isText } });
+  const activity = await orRefusal(client.get('/v1/activity', { query: { since } }));
+  const { story, sites } = state;
+  const asked = state.members
+    .filter(({ is_local }) => all || (is_local && !isText))
+    .map(({ id, name, is_local }) => ({ peer_id: id, name, is_local }))
+    .sort((a, b) => Number(b.is_local) - Number(a.is_local));
+  const hosts: Hosts = await askMembers(client, asked, (host, { peer_id }) =>
+    answersOf(host, peer_id, state, since),
+  );
+
   const now = clock.now();
   const isWhole = details || since !== undefined;
   /** The peers and the services that make up the sites appear only on request. */
   const isBySite = sites !== undefined && !details;
-  const { siteOf, isSiteService } = indexRoster(roster);
-  const view = { story: isBySite ? withJoinedOutages(story, sites) : story, details, now };
+  const view = { state, details, now };
   const commands =
-    isBySite && output.format === 'table' && !(activity instanceof Refusal)
+    isBySite && isText && !(activity instanceof Refusal)
       ? await commandSection(client, activity, now, isWhole)
       : undefined;
   function screen(): string {
-    const host = cluster.peers.find(({ is_local }) => is_local);
-    const head = `${host ? `${host.name} (${host.address})` : cluster.peer_id}, ${cluster.version}, license ${cluster.license_state}, ${utcText(now)}`;
-    const top = [entry(head, output.columns, ''), ...(sites ? [siteTable(sites, output, view)] : [])];
+    const host = state.members.find(({ is_local }) => is_local);
+    const head = `${host ? `${host.name} (${host.address})` : state.peer_id}, ${state.version}, license ${state.license_state}, ${utcText(now)}`;
+    const top = [
+      entry(head, output.columns, ''),
+      ...(sites ? [`${state.summary}`, siteTable(sites, output, view)] : []),
+    ];
     const parts = [
       ...(all
-        ? [hostSection(roster, hosts), versionSection(cluster, hosts)]
-        : [peerSection(cluster.peers.filter(({ id }) => !isBySite || !siteOf(id)))]),
-      services instanceof Refusal
-        ? refused('Services', services)
-        : serviceSection(
-            checked.filter(({ id }) => !isBySite || !isSiteService(id)),
-            cluster,
-            hosts,
-            view,
-          ),
+        ? memberSections(state, hosts)
+        : [peerSection(state.members.filter(({ site_id }) => !isBySite || !site_id))]),
+      serviceSection(view, isBySite),
     ];
-    // A site that gave no answer is among the problems.
-    const heard = hosts.filter(({ answer }) => !isBySite || answer !== null);
     const sections = [
       problemSection(view),
       ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
-      ...noteSections(shown),
-      ...(isBySite && !all ? [] : pathSections(shown, details)),
-      ...outageSections(shown),
+      ...hostSections(view, all ? hosts : undefined, !isBySite || all),
       ...(activity instanceof Refusal
-        ? [refused('Changes and drift', activity)]
-        : [commands ?? changeSection(activity, now, isWhole), driftSection(activity, heard, now)]),
+        ? [refused('Changes and drift', activity.message)]
+        : [
+            commands ?? changeSection(activity, now, isWhole),
+            driftSection(view, activity, all ? hosts : undefined, since !== undefined),
+          ]),
     ];
     return layOut(top.join('\n'), sections, context, details);
   }
   await output.either(
-    { ...answers[0]?.answer, story, ...(sites && { sites }), ...(all && { members: answers }) },
+    { ...hosts[0]?.answer, story, ...(sites && { sites }), ...(all && { members: hosts }) },
     screen,
   );
-  return !all || story.missing.length === 0 ? EXIT.success : EXIT.connection;
+  return hosts.every(({ error }) => error === null) ? EXIT.success : EXIT.connection;
 };

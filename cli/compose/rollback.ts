@@ -31,7 +31,7 @@ import { showWarnings } from './warnings.ts';
 /** One agent and no other: positions are those of its log. */
 async function pinned(context: Context, input: Input): Promise<Client> {
   const credentials = credentialsOf(context, input);
-  const client = await context.hostClient();
+  const client = await context.pinnedClient();
   // The address that answers first is asked from then on.
   if (context.url === undefined) await client.get('/v1/peers', { query: { limit: 1 } });
   const base = context.url ?? client.endpoint().base;
@@ -128,7 +128,7 @@ export const rollback: Run = async (context, input) => {
     return EXIT.success;
   }
   // --peer names only the log that --to refers to.
-  const log = peer === undefined ? client : await context.hostClient();
+  const log = peer === undefined ? client : await context.pinnedClient();
   const [state, past] = await Promise.all([
     readCluster(client),
     stateAt(context, log, moment.until, effective),

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { readSettings, SETTING_NAMES, type Settings } from '../../src/settings.ts';
@@ -101,4 +101,10 @@ export function requireAgentSettings(
   if (read.settings === undefined || (read.fault !== undefined && !read.hidden))
     throw new Failure(EXIT.configuration, read.fault ?? `the settings in ${read.file} are not usable.`);
   return { ...read, settings: read.settings };
+}
+
+/** An agent has been set up on this machine. A user who may not look assumes so. */
+export function hasAgentFiles(env: Parameters<typeof readAgentSettings>[0]): boolean {
+  const { file, dataDir, hidden } = readAgentSettings(env);
+  return hidden || existsSync(file) || existsSync(join(dataDir, 'arctic.db'));
 }

@@ -1,9 +1,7 @@
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
-import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { type Roster, rosterOf } from '../../projections/verdict/roster.ts';
-import { type SiteState, siteStates } from '../../projections/verdict/site-states.ts';
-import { faultOfPeriod } from '../../projections/verdict/verdict.ts';
+import type { SiteState } from '../../projections/verdict/site-states.ts';
 import { ownRoleOf } from '../../src/health/advice.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
@@ -19,7 +17,6 @@ import { connectedSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Refusal, toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
-import { askHubsNow, NO_HUBS, throughHubsOf } from '../members/hubs.ts';
 import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 import { keepingExitsOf } from './way-back.ts';
@@ -62,12 +59,15 @@ export async function askReadiness(client: Client, url: string, isElsewhere = fa
   }
 }
 
-/** Asks a bootstrapped agent for what it knows, each part by itself: one that is refused leaves the others. */
+/**
+ * Asks a bootstrapped agent for what it knows, each part by itself: one that is refused leaves the others.
+ * @param ports undefined on another machine than the agent's, whose own way to the peers says nothing
+ */
 export async function askAgent(
   context: Context,
   client: Client,
   agent: AgentFacts,
-  ports: PeerPorts,
+  ports: PeerPorts | undefined,
 ): Promise<Asked> {
   const gaps: string[] = [];
   const gap = (what: string) => (error: unknown) => void gaps.push(`${what}: ${toFailure(error).message}`);
@@ -81,19 +81,23 @@ export async function askAgent(
     return gap('peers, clock and lock')(error);
   });
   if (status === undefined) return { facts: { agent: { ...agent, refusal } }, gaps, reported: [] };
-  const [list, license, services, reconcilers, drift] = await Promise.all([
+  const [list, license, services, reconcilers, drift, state] = await Promise.all([
     connectedSites(client).catch(gap('sites')),
     ask('license', '/v1/license'),
     briefServices(client).catch(gap('services')),
     ask('reconcilers', '/v1/reconcilers'),
     ask('drift', '/v1/drift'),
+    client.get('/v1/status', { query: { details: true } }).catch(gap('the states of the sites and hubs')),
   ]);
-  const hubs = services?.some(({ verdict }) => verdict.exits)
-    ? await askHubsNow(client, client, services, undefined, throughHubsOf(list, true)).catch(gap('hubs'))
-    : undefined;
+  const atHubs = state?.services
+    ?.filter(({ source_peer_id }) => source_peer_id === status.peer_id)
+    .flatMap(({ id, name, verdict }) =>
+      verdict.faults.flatMap((fault) => (fault.hub ? { id, name, fault } : [])),
+    );
   const toSites = new Set(list?.sites.flatMap((site) => site.services.map(({ name }) => name)));
   const siteOf = gatewayFacts(list?.sites ?? []);
-  gaps.push(...new Set(hubs?.unknown.map(({ entry, detail }) => `the hub ${entry}: ${detail}`)));
+  const silentHubs = atHubs?.filter(({ fault }) => fault.cause === 'hub_silent');
+  gaps.push(...new Set(silentHubs?.map(({ fault }) => `the hub ${fault.hub?.name}: ${fault.detail}`)));
   const self = textOf(status, 'peer_id');
   // One that is set aside waits for a node of the license, not for a handshake; the agent reports it.
   const remote = status.peers.filter(
@@ -106,24 +110,32 @@ export async function askAgent(
   const hasDeadPath = ({ state, paths = [] }: (typeof remote)[number]) =>
     state === 'active' && paths.some((path) => path.state === 'down' && !path.standby);
   // No traffic passes between unrelated peers, so their ports may be closed to each other.
-  const wanted = remote.filter((row) => isDialed(row) && !hasDeadPath(row) && !row.unrelated);
+  const wanted = remote.filter((row) => ports && isDialed(row) && !hasDeadPath(row) && !row.unrelated);
   const untried = new Set(
     wanted.filter(({ id, state }) => siteOf.has(id) && state !== 'active').slice(MAX_LOST_TRIED),
   );
   if (untried.size > 0) gaps.push(`the ports of ${untried.size} more gateways that do not respond`);
   const dialed = wanted.filter((row) => !untried.has(row));
-  const outcomes = await tryPeers(
-    context,
-    dialed.map((row) => {
-      // Traffic goes to the address; the endpoints may be older.
-      const { dialed_at: at, inside_address: inside, address_hints: hints = [] } = row;
-      const address =
-        [...hints, inside].find((one) => one && splitAddress(one).host === at?.host) ?? show(row, 'address');
-      const base = `${schemeOf(row.endpoints)}://${address}`;
-      return { address, base, ...(at && { ports: { carrier: at.tproxy_port, tunnel: at.tunnel_port } }) };
-    }),
-    ports,
-  );
+  const outcomes =
+    ports === undefined
+      ? []
+      : await tryPeers(
+          context,
+          dialed.map((row) => {
+            // Traffic goes to the address; the endpoints may be older.
+            const { dialed_at: at, inside_address: inside, address_hints: hints = [] } = row;
+            const address =
+              [...hints, inside].find((one) => one && splitAddress(one).host === at?.host) ??
+              show(row, 'address');
+            const base = `${schemeOf(row.endpoints)}://${address}`;
+            return {
+              address,
+              base,
+              ...(at && { ports: { carrier: at.tproxy_port, tunnel: at.tunnel_port } }),
+            };
+          }),
+          ports,
+        );
   const tried = remote.map((row) => outcomes[dialed.indexOf(row)]);
   const lock = status.lock;
   // A tunnel's port is open only while there is a tunnel: without a service that carries something between the two, a refusal means nothing.
@@ -186,13 +198,13 @@ export async function askAgent(
     },
     peers,
     ownRole: ownRoleOf([...remote, ...(own ? [own] : [])], status.peer_id),
-    ...(hubs && {
-      hubFaults: hubs.periods.map((one) => ({
-        id: one.service_id,
-        name: one.service,
-        fault: faultOfPeriod(one),
-        isOfFarSite: toSites.has(one.hub?.service ?? '') && !one.counted && one.traffic !== 'direct',
-      })),
+    ...(atHubs && {
+      hubFaults: atHubs
+        .filter(({ fault }) => fault.cause !== 'hub_silent')
+        .map(({ fault, ...service }) => ({
+          ...{ ...service, fault },
+          isOfFarSite: toSites.has(fault.hub?.service ?? '') && !fault.counted && fault.traffic !== 'direct',
+        })),
     }),
     lock: lock
       ? { holder: show(lock, 'holder'), purpose: show(lock, 'purpose'), expiresAt: show(lock, 'expires_at') }
@@ -255,16 +267,7 @@ export async function askAgent(
     gaps,
     reported: status.conditions.map(asFinding),
     roster: rosterOf(services ?? [], status.peers, list),
-    sites:
-      list &&
-      siteStates({
-        ...{ ...list, peers: status.peers },
-        services: (services ?? []).map((row) => ({
-          ...row,
-          verdict:
-            row.source_peer_id === self ? throughHubs(row.verdict, row.id, hubs ?? NO_HUBS) : undefined,
-        })),
-      }),
+    sites: state?.sites,
   };
 }
 

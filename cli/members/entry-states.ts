@@ -23,7 +23,7 @@ export type Checked<Row> = Omit<Row, 'verdict'> &
  * Adds the state at its entry to each service, and joins the verdicts of all hosts that answered.
  * @param rows the asked host's
  */
-export function joinEntries<Row extends BriefService>(
+function joinEntries<Row extends BriefService>(
   rows: readonly Row[],
   replies: readonly Reply<readonly BriefService[]>[],
 ): readonly Checked<Row>[] {
@@ -58,7 +58,7 @@ export function joinEntries<Row extends BriefService>(
  * Adds the faults at hubs to the verdicts that a host gave. `host` speaks to that host.
  * @param only see `askHubsNow`
  */
-export async function withHubs<Row extends BriefService>(
+async function withHubs<Row extends BriefService>(
   client: Client,
   host: Client,
   rows: readonly Row[],
@@ -92,7 +92,7 @@ export async function askEntries<Row extends BriefService>(
   }));
   const hubs: HubReplies = new Map();
   // In a table, a site that is down shows only on the services to that site.
-  const only = throughHubsOf(sites, false);
+  const only = throughHubsOf(sites);
   const replies = await askMembers<readonly BriefService[]>(
     client,
     entries,

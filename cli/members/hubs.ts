@@ -111,15 +111,11 @@ export async function askHubsNow<Row extends BriefService>(
   };
 }
 
-/**
- * Selects the services whose hubs are worth asking: those of the operator, and those that reach their branch only on a fallback.
- * @param toAllSites also a branch's service to the hub, which has a fault for every site that is down
- */
-export function throughHubsOf(list: SiteList | undefined, toAllSites: boolean) {
+/** Selects the services whose hubs are worth asking: those of the operator, and those that reach their branch only on a fallback. */
+export function throughHubsOf(list: SiteList | undefined) {
   if (list === undefined) return undefined;
   const links = siteServiceIds(list);
   const hub = list.sites.find(({ is_hub }) => is_hub)?.gateways ?? [];
   return ({ id, target_peer_id, verdict }: BriefService): boolean =>
-    !links.has(id) ||
-    (hub.some((one) => one.id === target_peer_id) ? toAllSites : Boolean(verdict.exits?.fallback));
+    !links.has(id) || (!hub.some((one) => one.id === target_peer_id) && Boolean(verdict.exits?.fallback));
 }

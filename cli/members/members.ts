@@ -86,10 +86,6 @@ export const membersAmong = (
 
 type Peers = Answer<'GET /v1/cluster/status'>['peers'];
 
-/** A limited member may not ask the others, and `--peer` asks for the view of one host. */
-export const speaksForCluster = (client: Client, peers: Peers): boolean =>
-  client.forwardedTo === undefined && peers.some(({ is_local, role }) => is_local && role !== 'limited');
-
 /** For a command that asks all members unbidden, so it waits for none that is known to be unreachable. */
 export async function askCluster<T>(
   client: Client,

@@ -1,4 +1,5 @@
 import { itemsOf } from '../../src/vocabulary/text/list.ts';
+import { isPosition } from '../../src/vocabulary/time/moment.ts';
 import { usageFailure } from '../failure.ts';
 import type { Flag } from './flag.ts';
 
@@ -17,6 +18,8 @@ export interface Input {
   toggle(name: string): boolean | undefined;
   flag(name: string): boolean;
   list(name: string): readonly string[] | undefined;
+  /** An argument or a flag names a position, which means another event in each member's log. */
+  hasPosition(): boolean;
 }
 
 const last = (value: unknown): unknown => (Array.isArray(value) ? value.at(-1) : value);
@@ -113,6 +116,14 @@ export function createInput(
       return typeof found === 'number' ? found : undefined;
     },
     toggle,
+    hasPosition: () =>
+      values.has('after') ||
+      [
+        ...args,
+        ...flags.flatMap((one) =>
+          /WHEN|POSITION/.test(one.value ?? '') ? String(values.get(one.name)) : [],
+        ),
+      ].some((one) => isPosition(one ?? '')),
     flag: (name) => toggle(name) === true,
     list(name) {
       const found = value(name);

@@ -1,32 +1,28 @@
 /** The sections of `status`. */
 import { reasonSuffix } from '../../events/text/describe.ts';
 import { FALLBACK_TEXTS } from '../../events/text/fallback-text.ts';
-import type { Roster } from '../../projections/verdict/roster.ts';
-import type { Story } from '../../projections/verdict/story.ts';
-import { fateOf, listText } from '../../projections/verdict/story-text.ts';
+import { listText } from '../../projections/verdict/story-text.ts';
+import { problemOf } from '../../src/vocabulary/problems.ts';
 import { repairText } from '../../src/vocabulary/text/repair-text.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
-import type { BriefService } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { orRefusal, Refusal } from '../failure.ts';
-import type { Checked } from '../members/entry-states.ts';
 import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
 import { storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
-import { verdictLine, withoutReasons } from '../text/service-status.ts';
-import { type Activity, type Cluster, type Hosts, problemsOf } from './reports.ts';
+import type { Activity, Hosts, State } from './each-member.ts';
 import type { Section } from './screen.ts';
 
 interface View {
-  readonly story: Story;
+  readonly state: State;
   readonly details: boolean;
   readonly now: number;
 }
 
 const MAX_CHANGES = 5;
 
-export const refused = (title: string, { message }: Refusal): Section => ({
+export const refused = (title: string, message: string): Section => ({
   title,
   entries: [`not available: ${message}`],
   more: 'status --details',
@@ -45,135 +41,87 @@ const grouped = <T extends { readonly name: string }>(
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
 
-export function peerSection(peers: Cluster['peers']): Section {
-  const others = peers.filter(({ is_local }) => !is_local);
-  const entries = grouped(
-    others,
-    ['unreachable', 'pending', 'unknown', 'active'],
-    ({ state, reason_code }) => (reason_code === 'unreported' ? 'unknown' : state),
-  );
+const CONTACTS = { down: 'unreachable', degraded: 'pending', unknown: 'unknown', up: 'active' } as const;
+
+export function peerSection(members: State['members']): Section {
+  const others = members.filter(({ is_local }) => !is_local);
+  const entries = grouped(others, Object.values(CONTACTS), ({ state }) => CONTACTS[state]);
   return { title: 'Peers', entries, more: 'peers list' };
 }
 
-/** The incidents give the reasons, so a service's line repeats them only with `details`. */
-export function serviceSection(
-  services: readonly Checked<BriefService>[],
-  { peers }: Cluster,
-  hosts: Hosts,
-  { story, details, now }: View,
-): Section {
-  const inferred = new Map(
-    story.incidents
-      .flatMap((one) => one.services.filter(({ inferred }) => inferred))
-      .map((one) => [one.id, one]),
-  );
-  const name = (id: string): string => peers.find((peer) => peer.id === id)?.name ?? id;
-  const asked = new Set(hosts.map(({ peer_id }) => peer_id));
+export function serviceSection({ state: { services, members }, now }: View, isBySite: boolean): Section {
+  if (services === null) return refused('Services', 'this needs the scope services.read.');
+  const names = new Map<string, string>(members.map(({ id, name }) => [id, name]));
   const entries = services
-    .map((one) => {
-      const source = name(one.source_peer_id);
-      const { verdict } = one;
-      const isAsked = asked.has(one.source_peer_id);
-      const isUnknown = verdict.cause === null && verdict.status === 'unknown';
-      const isWell = isUnknown ? !isAsked : verdict.cause === null && verdict.status === 'applied';
-      const guess = inferred.get(one.id);
-      // An agent that has just started presumes for some seconds that its exit works.
-      const awaited = hosts
-        .find(({ peer_id }) => peer_id === one.source_peer_id)
-        ?.answer?.cluster.peers.find(({ id, state }) => id === verdict.exits?.tcp && state === 'pending');
-      const way =
-        awaited && verdict.cause === null
-          ? `not connected: waiting for ${name(awaited.id)}`
-          : !isUnknown
-            ? withoutDay(
-                verdictLine(details ? verdict : withoutReasons(verdict, name), {
-                  ...one,
-                  ...one.entry.state,
-                }),
-                now,
-              )
-            : guess
-              ? fateOf(guess)
-              : isAsked
-                ? `state unknown: no response from ${source}`
-                : `state: run 'arctic status' on ${source}`;
-      // Of two gateways, the one with the shared address is the usual exit.
-      const used = one.entry.state?.carried_by;
-      const exit = (used?.skipped ? used.skipped[0]?.peer_id : used?.peer_id) ?? one.target_peer_id;
-      return {
-        rank: isWell ? 2 - Number(isAsked) : 0,
-        text: `${one.name}: ${source} -> ${name(exit)}, ${one.route_count} route${one.route_count === 1 ? '' : 's'}, ${way}`,
-      };
-    })
-    .sort((a, b) => a.rank - b.rank)
-    .map(({ text }) => text);
+    .filter(({ is_site_service }) => !isBySite || !is_site_service)
+    .map(({ name, source_peer_id, exit_id, route_count: routes, text }) => {
+      const ends = [source_peer_id, exit_id].map((id) => names.get(id) ?? id).join(' -> ');
+      return `${name}: ${ends}, ${routes} route${routes === 1 ? '' : 's'}, ${withoutDay(text, now)}`;
+    });
   return { title: 'Services', entries, more: 'services list' };
 }
 
-/** With several hosts, each entry names its own. */
-const labelOf = (hosts: Hosts, name: string): string => (hosts.length > 1 ? `on ${name}: ` : '');
-
-/** Absent until a connection has lost its link. */
-export function outageSections(hosts: Hosts): readonly Section[] {
-  const entries = hosts.flatMap(({ name, answer }) => {
-    const now = answer?.cluster.resumption;
-    if (now === undefined || now.waiting + now.resumed + now.not_resumed === 0) return [];
-    const memory = `${sizeText(now.retained_bytes)} of ${sizeText(now.budget_bytes)} retained`;
-    return `${labelOf(hosts, name)}${now.waiting} waiting, ${now.resumed} resumed, ${now.not_resumed} not resumed; ${memory}`;
-  });
-  return entries.length === 0
-    ? []
-    : [{ title: 'Connections that lost their carrier', entries, more: 'status --all --details' }];
-}
-
-/** Absent while all traffic uses its usual ports. */
-export function noteSections(hosts: Hosts): readonly Section[] {
-  const entries = hosts.flatMap(({ name, answer }) =>
-    (answer?.cluster.peers ?? []).flatMap((peer) =>
-      (peer.fallbacks ?? []).map(
-        (one) => `note: ${labelOf(hosts, name)}${FALLBACK_TEXTS[one].began(peer.name)}.`,
+/**
+ * The other ports, the paths and the interrupted connections of the queried host, or of each of these. An empty section is left out.
+ * An incident already says that no path to an unreachable peer works.
+ */
+export function hostSections(
+  { state, details }: View,
+  hosts: Hosts | undefined,
+  withPaths: boolean,
+): readonly Section[] {
+  const label = (name: string) => (hosts && hosts.length > 1 ? `on ${name}: ` : '');
+  const all: readonly (Pick<State, 'peers' | 'resumption'> & { readonly on: string })[] = hosts?.flatMap(
+    ({ name, answer }) => (answer ? { ...answer.cluster, on: label(name) } : []),
+  ) ?? [{ ...state, on: '' }];
+  const entries = {
+    Notes: all.flatMap(({ on, peers }) =>
+      peers.flatMap(({ name, fallbacks = [] }) =>
+        fallbacks.map((one) => `note: ${on}${FALLBACK_TEXTS[one].began(name)}.`),
       ),
     ),
-  );
-  return entries.length === 0
-    ? []
-    : [{ title: 'Notes', entries, more: hosts.length > 1 ? 'status --all --details' : 'doctor' }];
-}
-
-/** Absent without uplinks. An incident already says that no path to an unreachable peer works. */
-export function pathSections(hosts: Hosts, details: boolean): readonly Section[] {
-  const entries = hosts.flatMap(({ name, answer }) =>
-    pathLines(answer?.cluster.peers.filter(({ state }) => details || state !== 'unreachable') ?? []).map(
-      (line) => `${labelOf(hosts, name)}${line}`,
+    Paths: (withPaths ? all : []).flatMap(({ on, peers }) =>
+      pathLines(peers.filter((one) => details || one.state !== 'unreachable')).map((line) => on + line),
     ),
-  );
-  return entries.length === 0
-    ? []
-    : [{ title: 'Paths', entries, more: hosts.length > 1 ? 'status --all --details' : 'status --details' }];
-}
-
-export function hostSection(roster: Roster, hosts: Hosts): Section {
-  const stateOf = (host: Hosts[number]): string =>
-    host.answer === null ? 'no response' : problemsOf(roster, host).length > 0 ? 'with problems' : 'well';
-  return {
-    title: 'Members',
-    entries: grouped(hosts, ['no response', 'with problems', 'well'], stateOf),
-    more: 'peers list',
+    'Connections that lost their carrier': all.flatMap(({ on, resumption: now }) => {
+      if (now.waiting + now.resumed + now.not_resumed === 0) return [];
+      const memory = `${sizeText(now.retained_bytes)} of ${sizeText(now.budget_bytes)} retained`;
+      return `${on}${now.waiting} waiting, ${now.resumed} resumed, ${now.not_resumed} not resumed; ${memory}`;
+    }),
   };
+  const more = hosts ? 'status --all --details' : 'status --details';
+  return Object.entries(entries).flatMap(([title, entries]) =>
+    entries.length === 0 ? [] : { title, entries, more },
+  );
 }
 
 /** A silent member has the version that it last announced. */
-export function versionSection({ peers }: Cluster, hosts: Hosts): Section {
+export function memberSections({ members }: State, hosts: Hosts): readonly Section[] {
+  const unreported = new Set<string>(members.flatMap(({ id, error }) => (error === null ? [] : id)));
+  function stateOf({ peer_id, answer }: Hosts[number]): string {
+    if (answer === null) return 'no response';
+    return unreported.has(peer_id) ? 'no report' : answer.incidents.length > 0 ? 'with problems' : 'well';
+  }
+  const announced = new Map(
+    hosts[0]?.answer?.cluster.peers.map((one) => [one.id as string, one.agent_version]),
+  );
   const versionOf = ({ peer_id, answer }: Hosts[number]): string =>
-    answer?.cluster.version ?? peers.find(({ id }) => id === peer_id)?.agent_version ?? 'unknown';
+    answer?.cluster.version ?? announced.get(peer_id) ?? 'unknown';
   const oldestFirst = [...new Set(hosts.map(versionOf))].sort(
     new Intl.Collator('en', { numeric: true }).compare,
   );
-  return {
-    title: 'Versions',
-    entries: grouped(hosts, oldestFirst, versionOf, Number.POSITIVE_INFINITY),
-    more: 'peers list',
-  };
+  return [
+    {
+      title: 'Members',
+      entries: grouped(hosts, ['no response', 'no report', 'with problems', 'well'], stateOf),
+      more: 'peers list',
+    },
+    {
+      title: 'Versions',
+      entries: grouped(hosts, oldestFirst, versionOf, Number.POSITIVE_INFINITY),
+      more: 'peers list',
+    },
+  ];
 }
 
 /** The agents keep the records of peers and of the cluster up to date by themselves. */
@@ -223,37 +171,62 @@ export async function commandSection(
   };
 }
 
-export function driftSection({ since }: Activity, hosts: Hosts, now: number): Section {
-  const [repairs, unread] = [[] as { time: string; text: string }[], [] as string[]];
-  let count = 0;
-  const silent = hosts.flatMap(({ name, answer }) => (answer === null ? name : []));
-  if (silent.length > 0) unread.push(`on ${listText(silent)}: unknown`);
-  for (const { name, answer } of hosts) {
-    const label = labelOf(hosts, name);
-    if (answer === null) continue;
-    if (answer.activity instanceof Refusal) unread.push(`${label}not available: ${answer.activity.message}`);
-    else {
-      count += answer.activity.repaired_count;
-      for (const one of answer.activity.repaired)
-        repairs.push({ time: one.found_at, text: `${label}${repairText(one)}` });
-    }
-  }
-  if (hosts.length > 1) repairs.sort((a, b) => b.time.localeCompare(a.time));
+/** The members report the repairs of their last hour. For another period, only the hosts that were asked for it count. */
+export function driftSection(
+  { state, now }: View,
+  own: Activity,
+  hosts: Hosts | undefined,
+  hasPeriod: boolean,
+): Section {
+  const self = state.members.filter(({ is_local }) => is_local).map(({ name }) => ({ name, activity: own }));
+  const asked =
+    hosts?.map(({ name, answer }) => ({ name, activity: answer?.activity })) ??
+    (hasPeriod ? self : undefined);
+  const repairs =
+    asked?.flatMap(({ name: host, activity }) => activity?.repaired.map((one) => ({ ...one, host })) ?? []) ??
+    state.repairs;
+  const count =
+    asked?.reduce((sum, one) => sum + (one.activity?.repaired_count ?? 0), 0) ?? state.repair_count;
+  // A site that gave no report is among the problems.
+  const unread = asked
+    ? asked.flatMap(({ name, activity }) => (activity ? [] : name))
+    : state.missing.flatMap(({ host }) => (state.sites ? [] : host));
+  const isOfMany = asked
+    ? asked.length > 1
+    : state.members.filter(({ error }) => error === null).length + state.missing.length > 1;
+  const entries = [
+    ...repairs
+      .toSorted((a, b) => b.found_at.localeCompare(a.found_at))
+      .map(
+        (one) => `${shortTime(one.found_at, now)} ${isOfMany ? `on ${one.host}: ` : ''}${repairText(one)}`,
+      ),
+    ...(unread.length > 0 ? [`on ${listText(unread)}: unknown`] : []),
+  ];
   return {
-    title: `Drift repaired since ${shortTime(since, now)} UTC`,
-    entries: [...repairs.map(({ time, text }) => `${shortTime(time, now)} ${text}`), ...unread],
-    count: count + unread.length,
-    more: hosts.length > 1 ? 'drift --all' : 'drift',
+    title: `Drift repaired${asked === self && state.members.length > 1 ? ' on this host' : ''} since ${shortTime(own.since, now)} UTC`,
+    entries,
+    count: count + Number(unread.length > 0),
+    more: state.members.length > 1 ? 'drift --all' : 'drift',
   };
 }
 
-export function problemSection({ story, details, now }: View): Section {
-  const entriesOf = (one: Story) => storyEntries(one, { day: now, details, isPast: false });
-  const incidents = story.incidents.filter(({ severity }) => severity === 'critical');
+/** The command that prints the fix for the worst problem that has one. A host that is down cannot run it. */
+function fixEntries({ problems }: State): readonly string[] {
+  const [host] = problems.flatMap(({ cause, fix }) =>
+    problemOf(cause).fault === 'outage' ? [] : (fix?.hosts[0] ?? []),
+  );
+  return host === undefined ? [] : [`For the fix, run 'arctic doctor' on ${host}.`];
+}
+
+export function problemSection({ state, details, now }: View): Section {
+  const how = { day: now, details, isPast: false };
+  const { problems, missing } = state;
+  const critical = problems.filter(({ severity }) => severity === 'critical');
+  const story = (details && state.story) || { incidents: problems, unrouted: [], missing };
   return {
     title: 'Problems',
-    entries: entriesOf(story),
-    urgent: entriesOf({ incidents, unrouted: [], missing: [] }).length,
+    entries: [...storyEntries(story, how), ...fixEntries(state)],
+    urgent: storyEntries({ incidents: critical, unrouted: [], missing: [] }, how).length,
     more: 'status --details',
   };
 }

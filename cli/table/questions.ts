@@ -11,14 +11,14 @@ export const STATUS: Group = {
       description:
         'Run this command first when something is wrong. It shows the state of each connected site, and each ' +
         'problem once. It then lists the other peers and services, and what changed in the last hour. On ' +
-        'a full member, the output covers the whole cluster. A limited member reports only its own ' +
-        'problems. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
+        'a full member, the output covers the whole cluster. A limited member reports its own problems, ' +
+        'and those of its hub that affect it. In a terminal, the output is shortened to fit one screen. For checks of the host and ' +
         `suggested fixes, run 'arctic doctor'. For the past, run 'arctic history'. ${TIMES}`,
       flags: [
         {
           ...ALL_MEMBERS,
           summary:
-            'For every member, also show the version and the network paths. The exit code is 4 if any member does not respond.',
+            'Ask every member, and also show its version and its network paths. The exit code is 4 if any member does not respond.',
         },
         {
           name: 'details',

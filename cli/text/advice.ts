@@ -1,11 +1,9 @@
 /** Fits advice to the command that prints it: to its user, its credential and the host that it asked. */
 
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { UNKNOWN_FIELD } from '../../src/vocabulary/errors.ts';
 import type { Step } from '../../src/vocabulary/remedy.ts';
 import { Unreachable } from '../client/exchange.ts';
-import { readAgentSettings } from '../config/agent-settings.ts';
+import { hasAgentFiles } from '../config/agent-settings.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Failure, Refusal } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
@@ -52,9 +50,8 @@ export async function fitFailure(failure: Failure, { url, env, config }: Context
   const isUnknownUser = failure instanceof Refusal && failure.lacksCredential;
   if (!unreachable && !isUnknownUser) return failure;
   if (url !== undefined || Object.keys((await config()).clusters).length > 0) return failure;
-  const { file, dataDir, hidden } = readAgentSettings(env);
   const problem = unreachable && `cannot reach the agent at ${unreachable.base}: ${unreachable.reason}.`;
-  if (hidden || existsSync(file) || existsSync(join(dataDir, 'arctic.db'))) {
+  if (hasAgentFiles(env)) {
     if (process.getuid?.() === 0) return failure;
     return new Failure(
       failure.exit,

@@ -70,7 +70,7 @@ export function storyEntries(
       ]),
     ...[...silent].map(
       ([error, all]) =>
-        `no ${isPast ? 'record of' : 'response from'} ${listText(
+        `no ${isPast ? 'record of' : 'report from'} ${listText(
           all.map(({ host }) => host),
           maxNames,
         )}: ${error}`,

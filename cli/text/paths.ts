@@ -57,7 +57,7 @@ export function pathTables(
 }
 
 /** One line for each peer with paths, those with a path down first: `to paris: wan1 down, wan2 carrying`. */
-export const pathLines = (peers: readonly Peer[]): readonly string[] =>
+export const pathLines = (peers: readonly Pick<Peer, 'name' | 'paths'>[]): readonly string[] =>
   peers
     .flatMap(({ name, paths }) =>
       paths ? { name, paths, isWell: paths.every(({ state }) => state !== 'down') } : [],

@@ -36,19 +36,6 @@ export function verdictLine(
   return verdictText(verdict, `encrypted over ${carried_by?.transport ?? transport_type}${delay}`);
 }
 
-/** Keeps the fates and the causes. The reason of a fallback gives way to the name of that exit. */
-export const withoutReasons = (
-  { faults, exits, ...verdict }: Verdict,
-  nameOf: (id: string) => string,
-): Verdict => ({
-  ...verdict,
-  faults: faults.map((one) => ({ ...one, detail: null })),
-  exits: exits && {
-    ...exits,
-    fallback: exits.fallback && { ...exits.fallback, reason: nameOf(exits.fallback.peer_id) },
-  },
-});
-
 export const paintStatus = (state: string, style: Style): string => {
   if (state === 'applied') return style.green(state);
   return ['failed', 'rejected', 'unencrypted', 'dropped'].includes(state)

@@ -1,6 +1,6 @@
 /** The sites in `status` and `doctor`. */
 import type { SiteState } from '../../projections/verdict/site-states.ts';
-import { connectedText, countsText, illFirst } from '../../projections/verdict/site-text.ts';
+import { countsText, illFirst } from '../../projections/verdict/site-text.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import type { Column, Output } from '../output/output.ts';
 import { millisecondsText, rateText } from './figures.ts';
@@ -58,7 +58,6 @@ export function siteTable(
   const [shown, rest] = [all.slice(0, count), all.slice(count)];
   const more = `${rest.length} more in 'arctic status --details': ${countsText(rest)}`;
   return [
-    connectedText(sites),
     output.renderTable(shown, siteColumns(shown, now)).trimEnd(),
     ...(rest.length === 0 ? [] : [output.style.dim(entry(more, output.columns, ''))]),
   ].join('\n');

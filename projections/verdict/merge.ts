@@ -240,6 +240,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
         return onHosts([run.find(({ host }) => host === owner) ?? run[0]], [owner]);
       }),
     clock: (reports) => mergeBy(reports, () => '', clocks),
+    gateway: (reports) => mergeBy(reports, ({ host, root }) => `${host} ${root.cause}`, onHosts),
     lan: (reports) =>
       atMember(reports, exitOf, (member, isOver) => [
         `${member} ${isOver ? 'could not' : 'cannot'} reach the servers in its network`,
@@ -255,7 +256,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     // A branch's service to the hub also carries its connections to a site that is down.
     const leadsToAll = roster.isSiteService(subject) && roster.siteOf(endsOf(report)[1])?.is_hub;
     const affects = () =>
-      (link === 'entry' && leadsToAll && members.some(roster.siteOf)) ||
+      ((link === 'entry' || link === 'path') && leadsToAll && members.some(roster.siteOf)) ||
       inferred.some(({ id }) => id === subject) ||
       reports.some(({ parts }) => parts.some((one) => one.subject === subject && affectedBy(one)));
     const tests: Readonly<Record<Link, () => boolean>> = {
@@ -269,6 +270,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
       tunnel: () => endsOf(report).slice(0, 2).some(isAt),
       service: affects,
       entry: () => affects() || (members.length === 1 && isAt(endsOf(report)[0])),
+      path: () => affects() || endsOf(report).some(isAt),
       exit: () => affects() || isAt(exitOf(report)),
     };
     return tests[link]();

@@ -30,13 +30,7 @@ interface Peer {
   readonly uplink_states?: readonly Readonly<{ name: string; standby: boolean; state: string }>[];
 }
 
-interface Carriage {
-  readonly round_trip_ms: number | null;
-  readonly download?: { readonly mbps: number };
-  readonly upload?: { readonly mbps: number };
-}
-
-/** `verdict` and `carried_by` are those of the entry, and absent if it gave no answer. */
+/** The verdict and the figures are those of the entry, and absent without its report. */
 interface Service {
   readonly id: string;
   readonly name: string;
@@ -44,7 +38,8 @@ interface Service {
   readonly target_peer_id: string;
   /** That of a branch's service to the hub may include the hub's faults. */
   readonly verdict?: Verdict | undefined;
-  readonly carried_by?: Carriage | null | undefined;
+  readonly round_trip_ms?: number | null | undefined;
+  readonly bits_per_second?: number | null | undefined;
 }
 
 export interface SiteInput extends SiteList {
@@ -79,15 +74,14 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
 
   const ids = siteServiceIds({ sites });
   const between = services.filter(({ id }) => ids.has(id));
-  const links = between.flatMap(({ id, source_peer_id, target_peer_id, verdict, carried_by }) => {
+  const links = between.flatMap(({ id, source_peer_id, target_peer_id, verdict, ...rate }) => {
     const [from, to] = [siteOf.get(source_peer_id), siteOf.get(target_peer_id)];
     if (!from || !to || !verdict || source_peer_id !== inUse(from)?.id) return [];
-    const { round_trip_ms = null, download, upload } = carried_by ?? {};
     const exit_id = siteOf.get(verdict.exits?.tcp ?? '')?.id ?? null;
     return {
       ...{ service_id: id, from_id: from.id, to_id: to.id, exit_id },
-      rtt_ms: exit_id === null ? null : round_trip_ms,
-      bits_per_second: Math.round(1e6 * ((download?.mbps ?? 0) + (upload?.mbps ?? 0))),
+      rtt_ms: exit_id === null ? null : (rate.round_trip_ms ?? null),
+      bits_per_second: rate.bits_per_second ?? 0,
       faults: verdict.faults,
     };
   });

@@ -38,7 +38,7 @@ export interface SiteState {
   readonly since: string | null;
   /** `is_up` is null if this host cannot tell. */
   readonly gateways: readonly (Gateway & { readonly is_up: boolean | null })[];
-  /** `through hq` or `direct`: how the site reaches the others, or else how this host reaches it. */
+  /** `direct` or `through hq`: how this host reaches the site. The site's own detours and direct links follow. */
   readonly path: string | null;
   readonly rtt_ms: number | null;
   /** Of the links that have an end at the site, as far as their entries have answered. */
@@ -107,6 +107,15 @@ function ofLinks({ id }: Site, { hubs, from, to, isLost, nameOf }: SiteIndex): H
     : health('degraded', text);
 }
 
+/** The gateway in use reports that it passes no traffic. */
+function ofGateway({ id }: Site, inUse: Gateway, { incidentsAt }: SiteIndex): Health | undefined {
+  const [found] = incidentsAt(id).flatMap(({ cause, site_ids, from }) => {
+    const [state, text] = (site_ids.includes(inUse.id) && problemOf(cause).site) || [];
+    return state ? health(state, text, state === 'down' ? from : null) : [];
+  });
+  return found;
+}
+
 /** The site has lost a gateway or an uplink that it can do without. */
 function ofSpares({ gateways }: Site, inUse: Gateway, { isUp, peerOf }: SiteIndex): Health | undefined {
   const lost = gateways.find((one) => isUp(one) === false);
@@ -136,6 +145,7 @@ function healthOf(site: Site, index: SiteIndex): Health {
     ofLostGateways(site, gateway, index) ??
     (isUnrelated ? byHub(site, gateway, index) : undefined) ??
     ofLostLinks(site, index) ??
+    ofGateway(site, gateway, index) ??
     (hubs.every(isLost) ? health('no_hub') : undefined) ??
     ofLinks(site, index) ??
     ofHubLink(site, index) ??
@@ -144,43 +154,40 @@ function healthOf(site: Site, index: SiteIndex): Health {
   );
 }
 
-/** The way of a branch's traffic to the branches with which it has a direct link. */
-function directWays(id: string, { hubs, from, isLost, nameOf }: SiteIndex): readonly string[] {
-  const links = from(id).filter(({ to_id, exit_id }) => exit_id && to_id !== hubs[0] && !isLost(to_id));
-  const way = (words: string, all: readonly SiteLink[]) =>
+/** The links of a branch that this host's own path does not show: its use of the standby, and its direct links. */
+function otherLinks(id: string, shown: string | undefined, index: SiteIndex): readonly string[] {
+  const { hubs, own, from, isLost, nameOf } = index;
+  const links = from(id).filter(({ exit_id }) => exit_id && !hubs.includes(id));
+  const standby = links.find((one) => one.to_id === hubs[0] && isOnFallback(one))?.exit_id;
+  const direct = links.filter(({ to_id }) => to_id !== hubs[0] && to_id !== own?.id && !isLost(to_id));
+  const named = (words: string, all: readonly SiteLink[]) =>
     all.length === 0
       ? []
-      : [
-          `${words} ${listText(
-            all.map(({ to_id }) => nameOf(to_id)),
-            2,
-          )}`,
-        ];
+      : `${words} ${listText(
+          all.map(({ to_id }) => nameOf(to_id)),
+          2,
+        )}`;
   return [
-    ...way('also to', links.filter(isOnFallback)),
-    ...way(
-      'direct to',
-      links.filter((one) => !isOnFallback(one)),
+    standby && standby !== shown && standby !== own?.id ? `uses ${nameOf(standby)}` : [],
+    named('lost its link to', direct.filter(isOnFallback)),
+    named(
+      'linked to',
+      direct.filter((one) => !isOnFallback(one)),
     ),
-  ];
+  ].flat();
 }
 
-/** The path follows from the exits in use. Without the site's own answer, it is that of this host's traffic to the site. */
+/** The path follows from the exits in use. */
 function pathOf({ id }: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_ms'> {
-  const { hubs, own, ownLink, from, to, nameOf } = index;
-  const toHub = from(id).find(({ to_id }) => to_id === hubs[0]);
-  if (toHub?.exit_id && !hubs.includes(id))
-    return {
-      path: [`through ${nameOf(toHub.exit_id)}`, ...directWays(id, index)].join(', '),
-      rtt_ms: toHub.rtt_ms,
-    };
+  const { own, ownLink, to, nameOf } = index;
+  if (id === own?.id) return { path: null, rtt_ms: null };
   const link = to(id).find(({ from_id }) => from_id === own?.id) ?? ownLink;
-  if (!link?.exit_id || id === own?.id) return { path: null, rtt_ms: null };
-  if (link.exit_id === id && own?.is_hub && !hubs.includes(id))
-    return { path: `through ${own.name}`, rtt_ms: link.rtt_ms };
-  return link.exit_id === id
-    ? { path: 'direct', rtt_ms: link.rtt_ms }
-    : { path: `through ${nameOf(link.exit_id)}`, rtt_ms: null };
+  const exit = link?.exit_id ?? undefined;
+  const first = exit === undefined ? [] : [exit === id ? 'direct' : `through ${nameOf(exit)}`];
+  return {
+    path: [...first, ...otherLinks(id, exit, index)].join(', ') || null,
+    rtt_ms: exit === id ? (link?.rtt_ms ?? null) : null,
+  };
 }
 
 function stateOf(site: Site, index: SiteIndex): SiteState {

@@ -118,11 +118,14 @@ async function assemble(
     ...core,
     host: identity.peerId,
     facts: api.facts,
+    onEvaluated: (facts, findings) => api.reporter.review(facts, findings) && peering.gossip.announceReport(),
     isIdle: core.activity.isIdle,
     record: enforcement.record,
     recordAtOnce: core.record,
   });
-  core.log.subscribe((events) => events.some(({ type }) => type === 'peer.reachable') && conditions.wake());
+  peering.gossip.serveReport(api.reporter);
+  core.log.subscribe(conditions.wake);
+  enforcement.onLanChanged(conditions.hurry);
   const sharedAddress = createSharedAddressWatch({
     ...core,
     site: () => core.views.sites().get(core.views.peers.get(identity.peerId)?.site_id),

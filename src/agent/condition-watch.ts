@@ -1,4 +1,4 @@
-/** Evaluates the table of conditions while the agent runs, for the record. */
+/** Evaluates the table of conditions while the agent runs, for the record and for the host's report. */
 
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Finding } from '../health/contract.ts';
@@ -20,6 +20,7 @@ export interface ConditionWatchDeps {
   readonly clock: Clock;
   readonly host: string;
   readonly facts: { all(): Facts; traffic(): Facts };
+  readonly onEvaluated?: (facts: Facts, findings: readonly Finding[]) => unknown;
   /** An idle host whose findings are steady takes the longest pause. */
   readonly isIdle: () => boolean;
   /** Must not throw. */
@@ -33,6 +34,7 @@ export function createConditionWatch({
   clock,
   host,
   facts,
+  onEvaluated,
   isIdle,
   record,
   recordAtOnce,
@@ -56,7 +58,9 @@ export function createConditionWatch({
     const begun = clock.monotonic();
     due = begun + PAUSE.mostMs;
     const all = facts.all();
-    standing = all.agent?.bootstrapped ? evaluate(all).findings.filter(({ deviation }) => !deviation) : [];
+    const findings = all.agent?.bootstrapped ? evaluate(all).findings : [];
+    standing = findings.filter(({ deviation }) => !deviation);
+    attempt(() => onEvaluated?.(all, findings));
     const state = [all.agent?.position, ...standing.map(({ code }) => code)].join();
     if (state !== seen.state) seen = { state, since: begun };
     const isSteady = begun - seen.since >= REST.afterMs;
@@ -83,9 +87,13 @@ export function createConditionWatch({
 
   return {
     start: looks.start,
-    /** Ends a rest. The end of a condition dates the end of an outage, so a peer's return must not wait for the next evaluation. */
+    /** Ends a rest. The evaluation dates an outage's start and end, and the full members wait for it. */
     wake(): void {
       [due, dueIfIdle] = [dueIfWoken, 0];
+    },
+    /** The next look evaluates, whatever that costs. */
+    hurry(): void {
+      [due, dueIfIdle, dueIfWoken] = [0, 0, 0];
     },
     /** Never throws. */
     stop(): void {

@@ -23,6 +23,7 @@ import type { Cidr, PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
+import { createForwardWatch } from './forward-watch.ts';
 import type { Handover } from './handover.ts';
 import { createHostPicture } from './host-picture.ts';
 import { createInnerNetworks } from './inner-networks.ts';
@@ -95,6 +96,13 @@ export function wireEnforcement(
     logger,
   });
   const internetExit = createInternetExitWatch(identity.peerId, { kernel, clock, views, logger });
+  const ports = { api: settings.apiPort, carrier: settings.tproxyPort, tunnel: settings.tunnelPort };
+  const { parentInterface } = core.kernelFacts;
+  const forwardWatch = createForwardWatch(
+    identity.peerId,
+    { ports, parentInterface },
+    { kernel, clock, views, logger },
+  );
   const protection = createProtectedNetworks({ log, projections });
   const desired = createDesired({
     queued: queueWatch.queued,
@@ -208,6 +216,7 @@ export function wireEnforcement(
       return {
         ...guard.facts(),
         lost: (guarded_exit ?? guarded_peers) && inner.networks.current().filter(({ isLost }) => isLost),
+        lostLans: inner.lostLans.current(),
         unknown: inner.unknown(),
         unrouted: guarded_exit ? inner.unrouted() : [],
       };
@@ -220,6 +229,8 @@ export function wireEnforcement(
     interfaces: picture.interfaces,
     masquerades: masqueradeWatch.masquerades.current,
     internetExit,
+    firewallObstacles: forwardWatch.obstacles,
+    onLanChanged: inner.lostLans.onChanged,
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
     hub: desired.hub,
@@ -241,6 +252,7 @@ export function wireEnforcement(
       await undo.start('masquerades', masqueradeWatch);
       await undo.start('packet queues', queueWatch);
       await undo.start('internet exit', internetExit);
+      await undo.start('watch of the forward rules', forwardWatch);
       await reconcilers.start();
       undo.add('reconcilers', async () => {
         await reconcilers.stop();

@@ -14,11 +14,15 @@ import {
   unknownNetworks,
   unroutedNetworks,
 } from '../desired-state/inner-networks.ts';
+import { type LostLan, lostLans } from '../desired-state/lost-lans.ts';
 import { observed } from '../desired-state/observed.ts';
+import type { HostSnapshot } from '../host/snapshot.ts';
 import type { Cidr, PeerId } from '../vocabulary/brand.ts';
 import { splitAddress } from '../vocabulary/net/address.ts';
 import { networkIndex } from '../vocabulary/net/network-index.ts';
 import { uplinksOf } from '../vocabulary/net/uplinks.ts';
+
+type Picture = Routing & { readonly snapshot?: Pick<HostSnapshot, 'links'> };
 
 export interface InnerNetworkDeps {
   readonly memory: { get(): string | undefined; set(text: string): Promise<unknown> };
@@ -53,9 +57,10 @@ function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'd
 export function createInnerNetworks({ memory, views, localPeer, logger }: InnerNetworkDeps) {
   const networks = observed<readonly KnownNetwork[]>(JSON.parse(memory.get() ?? '[]'));
   const defaults = observed<DefaultRoutes>({ interfaces: [], routed: [] });
+  const lost = observed<readonly LostLan[]>([]);
   let unknown: readonly Cidr[] = [];
   let unrouted: readonly Cidr[] = [];
-  let last: { readonly routing: Routing; readonly declared: Declared } | undefined;
+  let last: { readonly routing: Picture; readonly declared: Declared } | undefined;
   let saving = Promise.resolve();
 
   const report = (error: unknown): void =>
@@ -66,7 +71,7 @@ export function createInnerNetworks({ memory, views, localPeer, logger }: InnerN
     if (text !== (memory.get() ?? '[]')) await memory.set(text);
   }
 
-  function derive(routing: Routing): void {
+  function derive(routing: Picture): void {
     const declared = declaredFor(views, localPeer);
     if (routing === last?.routing && isDeepStrictEqual(declared, last.declared)) return;
     const { hops } = routing;
@@ -74,6 +79,7 @@ export function createInnerNetworks({ memory, views, localPeer, logger }: InnerN
     last = { routing, declared };
     unrouted = unroutedNetworks(declared.site, found, hops);
     unknown = unknownNetworks(declared.delivered, found, hops).filter((cidr) => !unrouted.includes(cidr));
+    lost.set(lostLans(declared.site, unrouted, found, { hops, links: routing.snapshot?.links ?? [] }));
     networks.set(found);
     defaults.set(defaultRoutes(defaults.current(), found, hops, declared));
     saving = saving.then(save).catch(report);
@@ -82,6 +88,7 @@ export function createInnerNetworks({ memory, views, localPeer, logger }: InnerN
   return {
     networks,
     defaults,
+    lostLans: lost,
     /** The destinations for which this exit has only a default route. */
     unknown: () => unknown,
     /** The networks of this site that the guard blocks, because they have no route. */

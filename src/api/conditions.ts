@@ -34,7 +34,7 @@ import { gatewaysOf, licenseResource, peerStatus } from './resources.ts';
 import { routeGapsAt } from './route-gaps.ts';
 import { siteFactsAt } from './site-facts.ts';
 import { deviationFacts } from './traffic/deviations.ts';
-import { servicesNow } from './verdicts.ts';
+import { isReturning, servicesNow } from './verdicts.ts';
 
 const RECONCILERS = ['network', 'firewall', 'tproxy', 'iptun'] as const;
 
@@ -89,7 +89,9 @@ export function factsOf(context: ApiContext): Facts {
     measurementFault: context.measurements.fault() ?? null,
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
     ...(context.lockedSysctls && { lockedSysctls: context.lockedSysctls() }),
-    ...(context.kernelFacts === undefined ? {} : { kernel: context.kernelFacts }),
+    ...(context.kernelFacts && {
+      kernel: { ...context.kernelFacts, obstacles: context.firewallObstacles?.() ?? [] },
+    }),
   };
   if (!readiness.license) return common;
 
@@ -266,7 +268,10 @@ export function factsOf(context: ApiContext): Facts {
         lostDials: traffic.services[service.id]?.lostDials,
         standbys: paths === undefined ? [] : standbyFacts(context, service),
         ...localNetworksOf(service.id),
-        tunnelPort: paths?.tunnel.fault ? tunnelPortOf(paths.tunnel.exit) : null,
+        tunnelPort:
+          paths?.tunnel.fault && !isReturning(context, service.id, paths.tunnel)
+            ? tunnelPortOf(paths.tunnel.exit)
+            : null,
       };
     }),
   };

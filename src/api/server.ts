@@ -71,6 +71,8 @@ import { type Described, openApiEndpoints } from './openapi/document.ts';
 import { createOwnChanges } from './own-changes.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
+import { stateEndpoints } from './state/endpoint.ts';
+import { createReporter, type Reporter } from './state/own-report.ts';
 import { timelineEndpoints } from './timeline/endpoints.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { measurementEndpoints } from './traffic/measurements.ts';
@@ -95,6 +97,7 @@ export interface Api {
   readonly app: App;
   /** For the table of conditions: all that the agent knows, or only its counts of traffic. */
   readonly facts: { all(): Facts; traffic(): Facts };
+  readonly reporter: Reporter;
   /** For the requests that pass Fastify by: CONNECT. */
   readonly vouch: Strangers['vouch'];
   readonly ownChanges: ReturnType<typeof createOwnChanges>;
@@ -225,6 +228,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     changeEndpoints(routes, context);
     credentialEndpoints(routes, context);
     clusterEndpoints(routes, context);
+    stateEndpoints(routes, context);
     eventEndpoints(routes, context, rows, streams);
     replayEndpoints(routes, context);
     driftEndpoints(routes, context, context);
@@ -246,6 +250,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     app,
     vouch: strangers.vouch,
     ownChanges: createOwnChanges(context),
+    reporter: createReporter(context),
     facts: {
       all: () => factsOf(context),
       traffic: () => ({ now: clock.now(), deviations: deviationFacts(context) }),

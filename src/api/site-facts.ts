@@ -90,7 +90,10 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const isFull = views.peers.get(host.id)?.role === undefined;
   const concerns = ({ gateways }: { readonly gateways: readonly PeerId[] }) =>
     isFull || gateways.includes(host.id);
+  const isStandby =
+    own?.gateways.some((id) => id !== host.id && views.peers.get(id)?.is_active_gateway) === true;
   return {
+    own: own && { name: own.name, isStandby },
     sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
       id,
       name,

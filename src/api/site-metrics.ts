@@ -29,11 +29,8 @@ function statesOf(context: ApiContext): readonly SiteState[] {
       .map((peer) => ({ ...peerStatus(context, peer), uplink_states: paths.uplinksOf(peer.id) })),
     services: views.services.list().map((service) => {
       const now = service.source_peer_id === identity.peerId ? nowOf(service) : undefined;
-      return {
-        ...service,
-        verdict: now?.verdict,
-        carried_by: now && carriedBy(context, service, now.paths?.tcp),
-      };
+      const round_trip_ms = now && carriedBy(context, service, now.paths?.tcp)?.round_trip_ms;
+      return { ...service, verdict: now?.verdict, round_trip_ms };
     }),
   });
 }

@@ -16,6 +16,7 @@ export type VerdictContext = Pick<
   ApiContext,
   'views' | 'detours' | 'isClone' | 'guardedAtStart' | 'outcomes' | 'takenNetworks'
 > & {
+  readonly exits?: Pick<ApiContext['exits'], 'hasJustReturned'>;
   readonly identity: Pick<ApiContext['identity'], 'peerId'>;
   readonly reconcilers: Pick<ApiContext['reconcilers'], 'status' | 'serviceStatus'>;
 };
@@ -29,6 +30,15 @@ export interface ServiceNow {
 
 const planeOf = ({ exit, skipped, fault, isStandbyOnly }: Path) =>
   planeFacts(exit, skipped, fault && { ...fault, isStandbyOnly: isStandbyOnly === true });
+
+const RETURNING = 'the tunnel is starting again after the outage';
+
+/** The tunnel needs three answers after an outage of the exit, so for some seconds its silence says nothing about the UDP port. */
+export const isReturning = (
+  { exits }: VerdictContext,
+  id: ServiceView['id'],
+  { exit, fault }: Path,
+): boolean => fault !== null && exits?.hasJustReturned(id, exit) === true;
 
 /** The firewall has completed a pass in this run of the agent, and the tunnel's first pass has ended. */
 function hasRules({ reconcilers }: Pick<VerdictContext, 'reconcilers'>): boolean {
@@ -67,6 +77,10 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isEntry && isBare && [applied.firewall, applied.iptun].some(({ state }) => state !== 'applied');
     // A pass that fails still applies the guard.
     const guarded = isStarting && applied.firewall.state === 'pending' ? context.guardedAtStart : undefined;
+    const tunnel =
+      paths?.tunnel.fault && isReturning(context, id, paths.tunnel)
+        ? { ...paths.tunnel, fault: { ...paths.tunnel.fault, reason: RETURNING } }
+        : paths?.tunnel;
     const verdict = verdictOn({
       on_failure,
       isGuarded: guarded?.has(id) ?? on_failure === 'reject',
@@ -74,7 +88,7 @@ export function servicesNow(context: VerdictContext): (service: ServiceView) => 
       isClone: isEntry && isClone,
       ...membershipFacts(views, service),
       ...reconcilerFacts(applied),
-      planes: paths && { tcp: planeOf(paths.tcp), tunnel: planeOf(paths.tunnel) },
+      planes: paths && tunnel && { tcp: planeOf(paths.tcp), tunnel: planeOf(tunnel) },
       tunnelOutlastsTcp: paths?.tunnel.outlastsTcp,
       counted: deviations.get(id)?.map((one) => countedFault(one, on_failure, isoTime(one.since))),
       local: taken

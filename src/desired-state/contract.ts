@@ -67,6 +67,8 @@ export type Detours = ReadonlyMap<ServiceId, ServicePaths>;
 
 /** The faults of exits beyond the paths in use, as of the failover's last review. */
 export interface ExitWatch {
+  /** An outage of TCP to this exit has ended within the last ten seconds. */
+  hasJustReturned(service: ServiceId, exit: PeerId): boolean;
   /** The exits after the one in use that could not take over. */
   standbyFaults(service: ServiceId): Path['skipped'];
 }

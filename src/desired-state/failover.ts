@@ -259,6 +259,7 @@ export function createFailover(
     },
     detours,
     inForce: () => inForce,
+    hasJustReturned: (service, exit) => (known.get(`${service} tcp ${exit}`)?.wellFor ?? 0) > 0,
     standbyFaults: (service) => standbys.get(service) ?? [],
   };
 }

@@ -40,6 +40,12 @@ export interface Gossip {
   missedSitesOf(partner: PeerId, timeoutMs: number): Promise<readonly string[] | undefined>;
   /** Sets this host's answer to that question. Undefined refuses the asker. */
   serveMissedSites(source: (asker: PeerId) => readonly string[] | undefined): void;
+  /** Sets the source of this host's report on itself. */
+  serveReport(source: OwnReport): void;
+  /** Tells the full members that this host's report has changed. */
+  announceReport(): void;
+  /** The reports that this host has of these members. See `HostReports.refresh`. */
+  reportsOf(peers: readonly PeerId[], maxAgeMs: number): Promise<ReadonlyMap<PeerId, HeldReport | undefined>>;
   /** The member whose log this host waits for, while it is joining. */
   joiningThrough(): PeerId | undefined;
   /** Keeps an address of a member for this host alone, and tries it. Gives the reason if the member has not proved its key there. */
@@ -76,6 +82,22 @@ export interface Gossip {
   handle(request: PeerRequest): Promise<PeerResponse>;
   /** Tells the peers we go, before `stop`. */
   leave(): Promise<void>;
+}
+
+/** A service that enters at a host: its ID, its round trip in ms, and its payload in bits a second. */
+export type Rate = [service: string, rttMs: number, bitsPerSecond: number];
+
+export interface OwnReport {
+  /** The version of the report. Undefined while this host is in no cluster. */
+  announced(): { readonly status: string; readonly rates: Rate[] } | undefined;
+  /** The part that this member may know, as JSON. */
+  textFor(asker: PeerId): string;
+}
+
+export interface HeldReport {
+  /** The same object while the version stays. */
+  readonly report: { readonly version: string; readonly text: string };
+  readonly rates: readonly Rate[];
 }
 
 export interface RewindCommand {

@@ -17,14 +17,14 @@ import type { InventoryItem } from '../vocabulary/inventory.ts';
 import type { DataPort } from '../vocabulary/net/data-ports.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
-import type { Gossip, Way } from './contract.ts';
+import type { Gossip, OwnReport, Way } from './contract.ts';
 import { createHeldConnections, type Dial, type HeldDeps } from './held/connections.ts';
 import type { HeldConnections } from './held/contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
 import type { GossipLog, HistoryMark, JoinCommand, MachineDeps, Profile, Report } from './machine/core.ts';
 import { cannotChange, once } from './machine/core.ts';
 import { createMachine, type Machine } from './machine/machine.ts';
-import { ROUTES_LIMIT } from './parameters.ts';
+import { REPORT_LIMIT, ROUTES_LIMIT } from './parameters.ts';
 import type { Sessions } from './sessions.ts';
 import { createHttpTransport, type HttpTransport } from './transport.ts';
 
@@ -151,6 +151,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const ids = createIds({ clock, random });
   const pathListeners = new Set<() => void>();
   let isStopped = false;
+  let ownReport: OwnReport | undefined;
   let missedSites: MachineDeps['missedSites'];
   const machine: Machine = createMachine(
     {
@@ -197,6 +198,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.dataPlane === undefined ? {} : { dataPlane: deps.dataPlane }),
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),
+      ownReport: () => ownReport,
       missedSites: (asker) => missedSites?.(asker),
       ...(deps.routedNetworks && { routedNetworks: deps.routedNetworks }),
       ...(deps.copies && { copies: deps.copies }),
@@ -270,6 +272,14 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
     sync: (timeoutMs = SYNC_LIMIT) => within(timeoutMs, (done) => machine.round(done)),
     witness: (timeoutMs) => within(timeoutMs, machine.witness),
     copy: (peer, timeoutMs) => within(timeoutMs, (done) => machine.copy(peer, done)),
+    serveReport(source) {
+      ownReport = source;
+    },
+    announceReport: machine.hostReports.announce,
+    async reportsOf(peers, maxAgeMs) {
+      await within(REPORT_LIMIT, (done) => machine.hostReports.refresh(peers, maxAgeMs, done));
+      return new Map(peers.map((peer) => [peer, machine.hostReports.held(peer)]));
+    },
     serveMissedSites(source) {
       missedSites = source;
     },

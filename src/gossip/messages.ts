@@ -130,6 +130,14 @@ const StandbyResult = Type.Tuple([
   Type.Boolean(),
 ]);
 
+const ReportVersion = Type.String({ maxLength: 16 });
+const Rate = Type.Tuple([
+  Type.String({ maxLength: 40 }),
+  Type.Number({ minimum: 0, maximum: 1e6 }),
+  Type.Number({ minimum: 0, maximum: 1e13 }),
+]);
+export const MAX_RATES = 2_000;
+
 /** What every heartbeat says about its sender. */
 const State = Type.Object({
   /** SHA-256 over the sender's vector: equal means both hold the same history. */
@@ -163,6 +171,9 @@ const State = Type.Object({
   report: Type.Optional(
     Type.Object({ members: Type.String({ pattern: '^[0-9a-f]{16}$' }), states: bytesField(25_000) }),
   ),
+  /** To a holder: the version of the sender's report on itself, and its `Rate`s (machine/host-reports.ts). */
+  status: Type.Optional(ReportVersion),
+  rates: Type.Optional(Type.Array(Rate, { maxItems: MAX_RATES })),
 });
 export type State = Static<typeof State>;
 
@@ -254,6 +265,12 @@ export const Request = Type.Union([
   Type.Object({ kind: Type.Literal('routes') }),
   /** Asks the other gateway of the sender's site which sites it cannot reach (src/health/pair.ts). */
   Type.Object({ kind: Type.Literal('missed_sites') }),
+  /** Asks for the receiver's report on itself, or for the one that it holds `of` another member. */
+  Type.Object({
+    kind: Type.Literal('status'),
+    of: Type.Optional(PeerIdField),
+    known: Type.Optional(ReportVersion),
+  }),
   /** These two travel in a CONNECT request (held/connections.ts). */
   Type.Object({ kind: Type.Literal('park'), generation: Type.String({ pattern: '^[0-9a-f]{16}$' }) }),
   Type.Object({ kind: Type.Literal('splice'), target: PeerIdField }),
@@ -281,6 +298,8 @@ export const Reply = Type.Union([
     kind: Type.Literal('missed_sites'),
     sites: Type.Array(Type.String({ maxLength: 64 }), { maxItems: 10_000 }),
   }),
+  /** Without `text` if the asker knows this version. */
+  Type.Object({ kind: Type.Literal('status'), version: ReportVersion, text: Type.Optional(Type.String()) }),
   /** The checkpoint with the receiver's cosignature; null when it gives none (yet). Of local events: the last that it has cosigned. */
   Type.Object({ kind: Type.Literal('witnessed'), note: Type.Union([Note, Type.Null()]) }),
   /** `PageAnswer` of src/audit/copies.ts. */

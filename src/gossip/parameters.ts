@@ -103,6 +103,14 @@ export const COPY_HOLDERS = 8;
 /** Members whose pages one host fetches at once. Each page costs a synced write. */
 export const COPY_REQUESTS = 8;
 
+/** So many full members keep every other member's report on itself, and each fetches so many reports at once. */
+export const REPORT_HOLDERS = 8;
+export const REPORT_REQUESTS = 32;
+/** Of the report of a limited member at which so many services enter, characters. 500 branches can make a hub hold 34 MB. */
+export const maxReportLength = (services: number): number => 65_536 + 2_048 * services;
+/** How long a question waits for reports, ms: one request over a satellite link, with its TLS handshake. */
+export const REPORT_LIMIT = 4_000;
+
 /** Members asked to probe a silent peer (SWIM's k). */
 export const INDIRECT_PROBES = 3;
 /** memberlist's SuspicionMult. */

@@ -621,6 +621,13 @@ export interface GuardFacts {
   readonly full: boolean;
   /** The inner networks that have no route now. */
   readonly lost?: readonly { readonly cidr: string; readonly interface: string }[] | undefined;
+  /** Set while this gateway can deliver to no network of its site. */
+  readonly lostLans?: readonly {
+    readonly cidr: string;
+    readonly interface: string;
+    readonly fault: 'interface_down' | 'no_carrier' | 'no_route';
+    readonly isBehindRouter: boolean;
+  }[];
   /** The destinations of services with `reject` for which this exit has only a default route. */
   readonly unknown?: readonly string[];
   /** The networks of this site for which its gateway has no route. */
@@ -685,6 +692,8 @@ export interface UndeclaredNetwork {
 }
 
 export interface SiteFacts {
+  /** The site of this gateway. `isStandby`: its partner holds the shared address. */
+  readonly own?: { readonly name: string; readonly isStandby: boolean } | undefined;
   readonly sites: readonly {
     readonly id: string;
     readonly name: string;

@@ -5,7 +5,16 @@
 import type { Cause } from './time/period.ts';
 
 /** The kinds of incidents of the cluster, in the order in which they claim the hosts' reports. `other` is any further problem. */
-export const FAULTS = ['removal', 'outage', 'uplink', 'clock', 'lan', 'lost_record', 'other'] as const;
+export const FAULTS = [
+  'removal',
+  'outage',
+  'uplink',
+  'clock',
+  'gateway',
+  'lan',
+  'lost_record',
+  'other',
+] as const;
 export type Fault = (typeof FAULTS)[number];
 
 /**
@@ -14,9 +23,20 @@ export type Fault = (typeof FAULTS)[number];
  * peer that it has lost. `uplink`: it owns the uplink, or reports one of a peer. `owner`: it owns the uplink.
  * `ends`: it is an entry or exit of the service. `tunnel`: it is the entry or the target. `service`: the incident affects the service.
  * `entry` and `exit`: the same, or the site alone is at fault and is that end of the service.
+ * `path`: it is an end of the service, or one of the sites to which a connection to the hub leads on.
  */
 export type Link =
-  'reporter' | 'either' | 'lost' | 'uplink' | 'owner' | 'ends' | 'tunnel' | 'service' | 'entry' | 'exit';
+  | 'reporter'
+  | 'either'
+  | 'lost'
+  | 'uplink'
+  | 'owner'
+  | 'ends'
+  | 'tunnel'
+  | 'service'
+  | 'entry'
+  | 'exit'
+  | 'path';
 
 export interface Problem<Code extends string = string> {
   /** The condition says the same as a period of its service with one of these causes. */
@@ -44,6 +64,10 @@ export interface Problem<Code extends string = string> {
   readonly downtime?: 'sure' | 'possible';
   /** The fate of the service's traffic, for a condition without a period. */
   readonly fate?: 'fallback' | 'failed';
+  /** The state of the gateway's site, and the words for it. */
+  readonly site?: readonly [state: 'down' | 'degraded', text: string];
+  /** The host also tells the limited members whose exit it is: all of them, or those whose internet traffic it takes. */
+  readonly concerns?: 'entries' | 'internet';
   /** An outage leaves this behind, and it says less than the outage itself. */
   readonly isAftermath?: true;
   /** Another program has changed the host's rules. */
@@ -111,8 +135,10 @@ const uplink = { fault: 'uplink', follows: { outage: 'uplink' } } as const;
 const deadUplink = { ...uplink, ...explains(5, 'host', 'uplink-standby-in-use', ...OFF_STANDBY) } as const;
 const clock = { fault: 'clock' } as const;
 /** A hub's dial also fails when the next exit is down. */
-const BEYOND_EXIT = { removal: 'service', outage: 'entry', uplink: 'service' } as const;
+const BEYOND_EXIT = { removal: 'service', outage: 'entry', uplink: 'service', gateway: 'path' } as const;
 const failedDials = { fault: 'lan', fate: 'failed', follows: BEYOND_EXIT } as const;
+const dropped = { isDrift: true, follows: { gateway: 'ends' } } as const;
+const withoutLan = hiddenBy('site-lan-unreachable');
 const aftermath = {
   isAftermath: true,
   follows: { ...BEYOND_EXIT, lan: 'service', lost_record: 'service', other: 'service' },
@@ -143,7 +169,7 @@ const OF_PERIODS = {
   guard_lifted: {},
   pass_failed: {},
   unencrypted: { isDrift: true },
-  dropped: { isDrift: true },
+  dropped,
   failed,
   lingering: aftermath,
   far_side: aftermath,
@@ -208,6 +234,11 @@ const OF_CONDITIONS = {
   'peer-changes-held': { ...clock, ...hiddenBy('peer-clock-skew') },
   'clock-behind-log': { ...clock, ...hiddenBy('database-damaged') },
 
+  'site-lan-unreachable': { fault: 'gateway', concerns: 'entries', site: ['down', 'LAN unreachable'] },
+  'host-firewall-obstructs': {
+    ...hiddenBy('host-no-privilege'),
+    ...({ fault: 'gateway', concerns: 'entries', site: ['degraded', 'blocked by its firewall'] } as const),
+  },
   'site-network-missing': explains(
     10,
     'service',
@@ -230,8 +261,8 @@ const OF_CONDITIONS = {
   },
   'service-network-local': { repeats: ['local_network'] },
   'service-failed': { repeats: ['pass_failed'], ...hiddenBy('reconciler-failed') },
-  'service-dials-fail': { ...failedDials, ...hiddenBy('service-dials-time-out') },
-  'service-dials-time-out': failedDials,
+  'service-dials-fail': { ...failedDials, ...hiddenBy('service-dials-time-out', 'site-lan-unreachable') },
+  'service-dials-time-out': { ...failedDials, ...withoutLan },
   'tunnel-one-way': {
     ...noTunnel,
     repeats: ['tunnel_blocked'],
@@ -239,8 +270,8 @@ const OF_CONDITIONS = {
   },
 
   'traffic-unencrypted': { isDrift: true, repeats: ['unencrypted'] },
-  'traffic-dropped': { isDrift: true, repeats: ['dropped'] },
-  'traffic-failed': { ...failed, repeats: ['failed'] },
+  'traffic-dropped': { ...dropped, ...withoutLan, repeats: ['dropped'] },
+  'traffic-failed': { ...failed, ...withoutLan, repeats: ['failed'] },
   'traffic-lingering': { ...aftermath, repeats: ['lingering'] },
   'traffic-far-side': { ...aftermath, repeats: ['far_side'] },
   'traffic-exempt': { repeats: ['exempt'] },
@@ -286,10 +317,11 @@ const OF_CONDITIONS = {
   // biome-ignore format: a list of codes
   ...alike(hiddenBy('host-no-privilege'), [
     'kernel-no-nftables', 'kernel-no-macvlan', 'kernel-no-tun', 'kernel-no-bbr', 'kernel-no-ipv6',
-    'host-xtables', 'parent-interface-missing', 'host-firewall-closed', 'host-firewall-obstructs',
+    'host-xtables', 'parent-interface-missing', 'host-firewall-closed',
     'host-flowtable', 'host-forward-rules-bypassed', 'host-translation-missed', 'host-firewall-undecided',
-    'host-firewall-skips-tunnel', 'host-firewall-opened', 'host-firewall-closes-lan', 'host-firewall-blocks-internet',
+    'host-firewall-skips-tunnel', 'host-firewall-opened', 'host-firewall-closes-lan',
   ]),
+  'host-firewall-blocks-internet': { ...hiddenBy('host-no-privilege'), concerns: 'internet' },
   // biome-ignore format: a list of codes
   ...alike(hiddenBy('left-cluster'), [
     'site-incomplete', 'site-networks-overlap', 'access-rule-cancelled', 'own-history-forked',

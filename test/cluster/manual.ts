@@ -22,7 +22,7 @@ export const ORPHANED = 30_000;
 export const RESUME = 300_000;
 /** behavior.md: a silent peer shows as unreachable within 30 s. */
 export const SILENCE = 30_000;
-/** behavior.md: plain `status` ends within 30 s while members die. */
+/** behavior.md: `status` ends within 30 s while members die. */
 export const STATUS = 30_000;
 /** behavior.md: an agent tries an unreachable peer again every 30 s, and an idle pair exchanges a heartbeat in 25 s. */
 export const GOSSIP = 30_000;

@@ -1,4 +1,5 @@
 import { keptSourcesAt } from '../../../projections/desired/kept-sources.ts';
+import { hostCidr } from '../../../projections/desired/local-networks.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { matchesOf } from '../../../projections/sites/matches.ts';
 import type { ServiceView } from '../../../projections/views.ts';
@@ -7,6 +8,7 @@ import { requireService } from '../../commands/services.ts';
 import type { ServiceId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import { splitAddress } from '../../vocabulary/net/address.ts';
+import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import type { ApiContext, App } from '../context.ts';
 import { ServiceParams } from '../schemas/services.ts';
 import { checkWayBack, type Server } from '../way-back.ts';
@@ -16,10 +18,18 @@ const MAX_ROUTES = 1_000;
 
 export function wayBackEndpoints(
   app: App,
-  { views, identity, traffic, networks, wayBack }: ApiContext,
+  { views, identity, traffic, networks, guardFacts, wayBack: host }: ApiContext,
 ): void {
   /** Requests that overlap share the dials. */
   const running = new Map<ServiceId, ReturnType<typeof checkWayBack>>();
+
+  // The guard drops a packet to a network without a route, and the log would record that as drift.
+  const isLost = ({ address }: Server) =>
+    guardFacts().lost?.some(({ cidr }) => isWithin(hostCidr(address), cidr));
+  const wayBack: typeof host = host && {
+    ...host,
+    answers: async (server, source) => !isLost(server) && host.answers(server, source),
+  };
 
   const sharedAddress = () => views.sites().get(views.peers.get(identity.peerId)?.site_id)?.shared_address;
 

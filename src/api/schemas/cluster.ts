@@ -92,7 +92,7 @@ export const RemedyStep = Type.Object(
   },
   strict,
 );
-const HealthCondition = Type.Object(
+export const HealthCondition = Type.Object(
   {
     code: Type.String(),
     severity: Type.Union([Type.Literal('critical'), Type.Literal('warning'), Type.Literal('info')]),

@@ -21,7 +21,6 @@ const part = {
 
 export const severity = Type.Enum(['critical', 'warning', 'info']);
 
-/** The command line adds these to an answer. */
 export const Incidents = Type.Optional(
   Type.Array(
     Type.Object(
@@ -56,7 +55,7 @@ export const AffectedService = Type.Object(
   strict,
 );
 
-const ClusterIncident = Type.Object(
+export const ClusterIncident = Type.Object(
   {
     ...part,
     severity,
@@ -86,7 +85,6 @@ export const Missing = Type.Array(
   { description: 'The members that did not respond, or whose record ends early.' },
 );
 
-/** The command line adds this to an answer. */
 export const Story = Type.Optional(
   Type.Object(
     {

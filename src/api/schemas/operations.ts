@@ -35,6 +35,7 @@ import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
 import { ReversedService, Service, WayBack } from './services.ts';
 import { Site, Sites } from './sites.ts';
+import { ClusterState } from './state.ts';
 import {
   TimelineDifference,
   TimelineEvents,
@@ -556,6 +557,14 @@ export const OPERATIONS = {
     scope: 'cluster.sync',
     transient: true,
     answers: { 200: Triggered },
+  },
+  'GET /v1/status': {
+    id: 'getStatus',
+    lane: 'status',
+    summary: 'Show the state of the whole cluster: sites, members, services and problems',
+    scope: 'peers.read',
+    orScope: 'services.read',
+    answers: { 200: ClusterState },
   },
   'GET /v1/cluster/status': {
     id: 'getClusterStatus',

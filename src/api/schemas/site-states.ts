@@ -3,9 +3,8 @@ import { SITE_STATES } from '../../../projections/verdict/site-states.ts';
 import { Nullable, strict, Time } from './fields.ts';
 
 const named = { id: Type.String(), name: Type.String() };
-const Rate = Type.Number({ description: 'Payload in both directions, in the last 2 s.' });
+const Rate = Type.Number({ description: 'Payload in both directions, over 2 s.' });
 
-/** The command line adds these to an answer. */
 export const SiteStates = Type.Optional(
   Type.Array(
     Type.Object(
@@ -33,7 +32,7 @@ export const SiteStates = Type.Optional(
             },
             strict,
           ),
-          { description: 'The links that begin at the site, if its gateway has responded.' },
+          { description: 'The links that begin at the site, if its gateway has reported them.' },
         ),
       },
       strict,

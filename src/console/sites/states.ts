@@ -58,11 +58,7 @@ export function statesIn(
     if (row === undefined) return service;
     const { verdict, round_trip_ms = null, bits_per_second } = withHubs(row, entry, reports);
     // An observation has the sum of both directions.
-    return {
-      ...service,
-      verdict,
-      carried_by: { round_trip_ms, download: { mbps: (bits_per_second ?? 0) / 1e6 } },
-    };
+    return { ...service, verdict, round_trip_ms, bits_per_second };
   });
   const states = siteStates({
     ...{ layout, peers, services: links, incidents: story.incidents },

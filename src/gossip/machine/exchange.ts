@@ -20,6 +20,7 @@ import { type MachineDeps, once } from './core.ts';
 import { followGap } from './gap.ts';
 import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, tipsOf } from './history.ts';
+import type { HostReports } from './host-reports.ts';
 import type { Intake } from './intake.ts';
 import { type Link, partners, sample } from './links.ts';
 import type { Pairing } from './pairing.ts';
@@ -39,6 +40,7 @@ export interface ExchangeDeps extends Omit<TransferDeps, 'withholds'> {
   readonly heartbeat: number;
   readonly hearsay: Pick<Hearsay, 'stateFor' | 'told'>;
   readonly reports: Pick<Reports, 'stateFor' | 'told'>;
+  readonly hostReports: Pick<HostReports, 'stateFor' | 'told'>;
   readonly pairing: () => Pairing;
   readonly peerCount: () => number;
   readonly rewinds: Pick<Rewinds, 'stateFor' | 'told'>;
@@ -113,6 +115,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     ...(unwritable ? { unwritable } : {}),
     ...deps.hearsay.stateFor(link),
     ...deps.reports.stateFor(link),
+    ...deps.hostReports.stateFor(link),
     ...deps.rewinds.stateFor(link),
     ...standbysFor(link),
   });
@@ -122,6 +125,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
     link.remote = remote;
     deps.hearsay.told(link, remote);
     deps.reports.told(link, remote);
+    deps.hostReports.told(link);
     deps.rewinds.told(link, remote);
     deps.machine.standbys?.receive(link.peer, remote.standbys ?? []);
     if (remote.digest === history.digest()) {

@@ -35,6 +35,7 @@ import { givenNames, mayTakeName } from './given-names.ts';
 import { createHearsay, type Hearsay } from './hearsay.ts';
 import { createHistory } from './history.ts';
 import { createHolding } from './holding.ts';
+import { createHostReports, type HostReports } from './host-reports.ts';
 import { createIntake } from './intake.ts';
 import { join } from './join.ts';
 import { createJoinHold, type JoinHold } from './join-hold.ts';
@@ -79,6 +80,7 @@ export interface MachineOptions {
 export interface Machine {
   readonly sessions: Sessions;
   readonly clones: Clones;
+  readonly hostReports: Pick<HostReports, 'announce' | 'refresh' | 'held'>;
   readonly ways: Pick<Ways, 'held' | 'dialed'>;
   findWay(peer: PeerId, done: (way: Way) => void): void;
   start(): void;
@@ -268,6 +270,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     heartbeat,
   );
   const reports = createReports({ machine: deps, links, pairing, history }, heartbeat);
+  const canAsk = (link: Link): boolean =>
+    link.state === 'active' && ways.isOpen(link) && sessions.forSending(link.peer) !== undefined;
+  const hostReports = createHostReports({ machine: deps, links, pairing, rest, call, canAsk });
   const intake = createIntake({ machine: deps, links, history, forks, others, rewinds });
   const exchange = createExchange({
     machine: deps,
@@ -278,6 +283,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     heartbeat,
     hearsay,
     reports,
+    hostReports,
     pairing,
     peerCount,
     rewinds,
@@ -359,8 +365,6 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     },
     { heartbeat },
   );
-  const canAsk = (link: Link): boolean =>
-    link.state === 'active' && ways.isOpen(link) && sessions.forSending(link.peer) !== undefined;
   const copying = createCopying(
     { machine: deps, links, call, running: () => running && !leaving, canAsk },
     heartbeat,
@@ -412,6 +416,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     witnessing,
     localWitnessing,
     copying,
+    hostReports,
     reach,
     sightings,
     links,
@@ -515,6 +520,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   return {
     sessions,
     clones,
+    hostReports,
     sightings: sightings.all,
     forgetSightings: sightings.forget,
     dataEndpoints: reach.listed,

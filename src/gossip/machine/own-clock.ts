@@ -17,14 +17,18 @@ export function clockHoldReason(
   views: Pick<Views, 'peers'>,
 ): string | undefined {
   const heard = [...links].flatMap(({ peer, state, skew }) =>
-    (state === 'active' || state === 'suspect') &&
-    skew !== undefined &&
-    views.peers.get(peer)?.role !== 'limited'
-      ? [{ peer, ahead: -skew }]
+    (state === 'active' || state === 'suspect') && skew !== undefined
+      ? [{ peer, ahead: -skew, isLimited: views.peers.get(peer)?.role === 'limited' }]
       : [],
   );
-  const behind = heard.filter(({ ahead }) => ahead > SKEW_LIMIT);
-  if (2 * behind.length <= heard.length) return undefined;
+  const full = heard.filter(({ isLimited }) => !isLimited);
+  const behind = full.filter(({ ahead }) => ahead > SKEW_LIMIT);
+  // Limited members can only speak for this clock, so that none of them can stop the changes of a hub.
+  const support = heard.reduce(
+    (sum, one) => sum + (one.isLimited ? (one.ahead > SKEW_LIMIT ? -1 : 1) : 0),
+    0,
+  );
+  if (2 * behind.length <= full.length + Math.max(0, support)) return undefined;
   const nameOf = (peer: PeerId): string => views.peers.get(peer)?.name ?? peer;
   const names = behind.slice(0, MOST_NAMED).map(({ peer }) => nameOf(peer));
   const more = behind.length > names.length ? ` and ${behind.length - names.length} more` : '';

@@ -22,6 +22,7 @@ import type { Clones } from './clones.ts';
 import type { Copying } from './copying.ts';
 import type { Exchange } from './exchange.ts';
 import { answerHello, localCredentials, localParty, sealCredentials, verifyConfirm } from './handshake.ts';
+import type { HostReports } from './host-reports.ts';
 import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
 import type { Link } from './links.ts';
 import type { LocalWitnessing } from './local-witness.ts';
@@ -41,6 +42,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly witnessing: Witnessing;
   readonly localWitnessing: LocalWitnessing;
   readonly copying: Copying;
+  readonly hostReports: HostReports;
   readonly reach: Reach;
   readonly recall: Recall;
   readonly routed: RoutedNetworks;
@@ -181,6 +183,8 @@ export function createReception(deps: ReceptionDeps): Reception {
         return deps.localWitnessing.answer(link, request.offer);
       case 'copy':
         return deps.copying.answer(link, request);
+      case 'status':
+        return deps.hostReports.answer(link, request);
       case 'reach':
         return deps.reach.answer(link, request);
       case 'routes':

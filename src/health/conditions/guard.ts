@@ -76,17 +76,20 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     symptoms: ['Traffic is not being routed'],
     detect: ({ guard }) =>
       guard &&
-      (guard.lost ?? []).map(({ cidr, interface: name }) => ({
-        subject: cidr,
-        text: `this host has lost its network ${cidr} on ${name}. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.`,
-        steps: [
-          asRoot(`Bring ${name} up again.`, `ip link set ${shellWord(name)} up`),
-          asRoot(
-            "If you moved or retired the network on purpose, add a temporary static route to it. The agent then stops dropping that network's traffic, and you can delete the route.",
-            `ip route add ${cidr} via GATEWAY`,
-          ),
-        ],
-      })),
+      (guard.lost ?? [])
+        .filter(({ cidr }) => !guard.lostLans?.some((one) => one.cidr === cidr))
+        .map(({ cidr, interface: name }) => ({
+          subject: cidr,
+          text: `this host has lost its network ${cidr} on ${name}. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.`,
+          steps: [
+            asRoot(`If ${name} is down, bring it up again.`, `ip link set ${shellWord(name)} up`),
+            asRoot('If only the route is gone, add it again.', `ip route add ${cidr} dev ${shellWord(name)}`),
+            asRoot(
+              "If you moved or retired the network on purpose, add a temporary static route to it. The agent then stops dropping that network's traffic, and you can delete the route.",
+              `ip route add ${cidr} via GATEWAY`,
+            ),
+          ],
+        })),
   },
   {
     code: 'guard-network-unrouted',

@@ -63,6 +63,9 @@ export function missingWayBack({ service, exit, isFallback, checks }: WayBackFac
   };
 }
 
+/** A client that is refused for good tries again within this time. A single refusal is no lasting fault. */
+const REFUSAL_MS = 60_000;
+
 /** Services with `keep_source`. */
 export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
   {
@@ -78,7 +81,7 @@ export const KEPT_SOURCE_CONDITIONS: readonly Condition[] = [
         return { text: `service ${name} ${text}`, ...rest };
       }
       return (
-        isRecent(foreignSource) && {
+        isRecent(foreignSource, REFUSAL_MS) && {
           text: `service ${name} refused a connection from ${foreignSource.address} ${ago(foreignSource)}: that address is outside the client networks of the service's entry.`,
           steps: grant(
             "If this is a legitimate client at the entry's site, add the client's subnet to the client networks that are declared for the entry.",

@@ -43,7 +43,9 @@ export const ofServicesWith =
 /** A failed connection is reported for this long: it will fail again under the same traffic. */
 const RECENT_MS = 10 * 60_000;
 
-export const isRecent = <T extends { readonly agoMs: number }>(event: T | null | undefined): event is T =>
-  event != null && event.agoMs <= RECENT_MS;
+export const isRecent = <T extends { readonly agoMs: number }>(
+  event: T | null | undefined,
+  withinMs = RECENT_MS,
+): event is T => event != null && event.agoMs <= withinMs;
 
 export const ago = ({ agoMs }: { readonly agoMs: number }): string => `${Math.round(agoMs / 1_000)} s ago`;

@@ -250,6 +250,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     detect: ofServicesWith('tunnelPort', ({ name, verdict, tunnelPort: port }) => {
       const fault = verdict.faults.find(({ cause }) => cause === 'tunnel_blocked');
       return (
+        port !== null &&
         fault && {
           text:
             `service ${name} carries only TCP: ${fault.detail}. Other protocols ` +

@@ -1,7 +1,7 @@
-import { asFullMember, step } from '../../vocabulary/remedy.ts';
+import { asFullMember, asRoot, step } from '../../vocabulary/remedy.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
-import type { CountedPackets, Facts, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
+import type { CountedPackets, Facts, GuardFacts, PairFacts, SiteFacts, UndeclaredNetwork } from '../facts.ts';
 import { about, aboutNamed } from './of-facts.ts';
 
 function undeclared({ site, cidr, isAssumed, refused }: UndeclaredNetwork, facts: Facts): Instance {
@@ -127,7 +127,53 @@ const cutOff = ({ site, address, partner }: PairFacts): Instance => ({
   steps: [step("Check this gateway's cable, and the VLAN of its switch port.")],
 });
 
+type LostLan = NonNullable<GuardFacts['lostLans']>[number];
+
+function lanFault({ cidr, interface: name, fault, isBehindRouter }: LostLan) {
+  const device = shellWord(name);
+  if (fault === 'interface_down')
+    return { text: `${name} is down`, step: asRoot(`Bring ${name} up again.`, `ip link set ${device} up`) };
+  if (fault === 'no_carrier')
+    return { text: `${name} has no carrier`, step: step(`Check the cable of ${name}, and its switch port.`) };
+  const command = `ip route add ${cidr} ${isBehindRouter ? 'via GATEWAY' : `dev ${device}`}`;
+  const lead = isBehindRouter ? 'Add' : `Check that ${name} has its address. If it does, add`;
+  return {
+    text: `the route to ${cidr} on ${name} is gone`,
+    step: asRoot(`${lead} the route again.`, command),
+  };
+}
+
 export const SITE_CONDITIONS: readonly Condition[] = [
+  {
+    code: 'site-lan-unreachable',
+    severity: 'critical',
+    area: 'services',
+    summary:
+      "A gateway has lost its route or its link to all networks of its site. The severity is 'warning' while its partner holds the shared address.",
+    symptoms: ['Traffic is not being routed', 'Connection timeout'],
+    detect({ guard, siteFacts }) {
+      if (guard === undefined) return undefined;
+      const faults = [...new Map(guard.lostLans?.map(lanFault).map((one) => [one.text, one])).values()].slice(
+        0,
+        3,
+      );
+      const site = siteFacts?.own;
+      if (site === undefined || faults.length === 0) return [];
+      return [
+        {
+          text: `this gateway cannot deliver to site ${site.name}: ${faults.map(({ text }) => text).join('; ')}.`,
+          steps: [
+            ...faults.map((one) => one.step),
+            asFullMember(
+              'If the site has other networks now, list them.',
+              `arctic sites update ${shellWord(site.name)} --networks CIDRS`,
+            ),
+          ],
+          ...(site.isStandby && { severity: 'warning' as const }),
+        },
+      ];
+    },
+  },
   {
     code: 'site-network-missing',
     severity: 'warning',

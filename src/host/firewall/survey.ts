@@ -41,6 +41,8 @@ export interface Configuration {
   readonly onlyDials?: boolean;
   /** Only for the gateway of a site. */
   readonly siteNetworks?: readonly string[] | undefined;
+  /** `routes` has those that enter here, so they are not read from the kernel. */
+  readonly hasEntryRoutes?: boolean;
   readonly routes: readonly (CarriedRoute & { readonly entryAddress?: string | undefined })[];
 }
 
@@ -104,7 +106,8 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
 
   const configuration = tables.length === 0 ? undefined : await options.configuration?.();
   const { name = 'PEER', appliesForwardRules: applies = false, siteNetworks } = configuration ?? {};
-  const all = configuration ? [...(await capturedRoutes()), ...configuration.routes] : [];
+  const captured = configuration && !configuration.hasEntryRoutes ? await capturedRoutes() : [];
+  const all = [...captured, ...(configuration?.routes ?? [])];
   const isOfSite = (cidr: string | null) => cidr !== null && siteNetworks?.some((own) => isWithin(cidr, own));
   const routes = await Promise.all(
     all.slice(0, MOST_ROUTES).map(async (route) => ({

@@ -33,6 +33,7 @@ t.test('a bridge that takes part of a route is a condition, a period and a diffe
         remedy: /docker network inspect 0123456789ab.*--include-local.*--except 172\.18\.0\.0\/16/s,
       },
     );
+    await settle();
     await acts.restart('hq');
     await settle();
     await remove();

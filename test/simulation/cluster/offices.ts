@@ -8,7 +8,6 @@ import { createTranscript } from '../../transcript.ts';
 import { withSimulatedCluster } from './cluster.ts';
 import { LAN } from './contract.ts';
 import { doctorAt } from './doctor.ts';
-import { withMoreSites } from './more-sites.ts';
 import { arctic } from './operator.ts';
 import type { World } from './world.ts';
 
@@ -68,18 +67,6 @@ function officesOf(t: Test, cluster: Cluster, world: World) {
     screens,
     holdSharedAddress: (gateway: Site) => world.host(gateway).addAddresses(LAN, [`${SHARED}/24`]),
     cut: (...sites: Site[]) => world.network.fail(sites.map((site) => `${site}/wan0`)),
-    /** @param copies by branch */
-    async screensWith(copies: Readonly<Record<Site, number>>, name: string, ...lines: string[]) {
-      const { sites } = await call(cluster, 'paris', 'GET', '/v1/sites');
-      const originals = sites
-        .filter((site) => site.name in copies)
-        .map(({ id, name, gateway_ids, services }) => ({
-          name,
-          ids: [id, ...gateway_ids, ...services.map((one) => one.id)],
-          copies: copies[name],
-        }));
-      await withMoreSites(world, originals, () => screens(name, ...lines));
-    },
   };
 }
 

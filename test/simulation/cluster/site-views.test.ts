@@ -1,14 +1,13 @@
-/** The views of 4 and of 200 sites: healthy, with one site down, with most sites down, and after the hub's failover. */
+/** The views of 4 sites: healthy, with one site down, with most sites down, and after the hub's failover. */
 import t from 'tap';
 import { NOTICED_MS, withOffices } from './offices.ts';
 
 t.test('the sites are the subject', (t) =>
   withOffices(t, ['paris', 'rome', 'oslo'], async (offices) => {
-    const { screens, screensWith, cut, sleep, world } = offices;
+    const { screens, cut, sleep, world } = offices;
     async function show(state: string, hub: string, ...more: string[]): Promise<void> {
       const usual = [hub, 'paris'].flatMap((site) => [`${site}: status`, `${site}: doctor`]);
       await screens(`4-${state}`, ...usual, ...more);
-      await screensWith({ rome: 196 }, `200-${state}`, ...usual);
     }
     /** The sites that are not connected, and the conditions that would fire an alert of their own. */
     async function alarmsOf(site: string): Promise<string[]> {

@@ -113,7 +113,8 @@ t.test('each fault is one line in a pipe', async (t) => {
 
 t.test('a lost stretch is unknown, and the outage in it has its true length', async (t) => {
   const outage = said.live.entries.find(({ text }) => text === 'hq was down');
-  t.ok(Date.parse(outage.time) >= said.died && Date.parse(outage.until) < said.died + 60_000);
+  // The outage is dated by the last packet that a branch heard.
+  t.ok(Date.parse(outage.time) > said.died - 1_000 && Date.parse(outage.until) < said.died + 60_000);
 });
 
 t.test('renames and a removal leave the past as it was', async (t) => {

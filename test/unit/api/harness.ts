@@ -26,6 +26,7 @@ import type { Executor } from '../../../src/commands/execute.ts';
 import { decideAdmitPeer } from '../../../src/commands/peers.ts';
 import type { ServicePaths } from '../../../src/desired-state/contract.ts';
 import { observed } from '../../../src/desired-state/observed.ts';
+import type { HeldReport } from '../../../src/gossip/contract.ts';
 import type { Identity } from '../../../src/identity/contract.ts';
 import {
   createLicenseRoot,
@@ -95,6 +96,8 @@ export interface Harness {
   readonly failing: Map<string, string>;
   /** What the next handshakes fail with. */
   failHandshakes(error: Error): void;
+  /** Gossip holds this text as the member's report. */
+  holdReport(peer: PeerId, text: string): void;
   license(terms?: Partial<{ customer: string; nodes: number; services: number; days: number }>): License;
   send(method: string, path: string, options?: Send): Promise<Answer>;
   bootstrap(terms?: Parameters<Harness['license']>[0]): Promise<Bootstrapped>;
@@ -170,6 +173,7 @@ export function createHarness(
     return peer.peerId;
   };
 
+  const reports = new Map<PeerId, HeldReport>();
   let handshakeFailure: Error | undefined;
   const peerSide: PeerSide = {
     resume: () => false,
@@ -187,6 +191,7 @@ export function createHarness(
     ownFork: () => undefined,
     witness: async () => {},
     copy: async () => {},
+    reportsOf: async (peers) => new Map(peers.map((id) => [id, reports.get(id)])),
     rewind: () => ({ ...PLAN, aside: null }),
     planRewind: () => PLAN,
     locksOut: listen.locksOut ?? (() => false),
@@ -315,7 +320,7 @@ export function createHarness(
         desired.part('firewall');
         return desired.coveringRoutes();
       },
-      exits: { standbyFaults: () => [] },
+      exits: { standbyFaults: () => [], hasJustReturned: () => false },
       detours() {
         const { paths } = listen;
         return new Map(paths && projections.views.services.list().map(({ id }) => [id, paths]));
@@ -441,6 +446,7 @@ export function createHarness(
     failHandshakes: (error) => {
       handshakeFailure = error;
     },
+    holdReport: (peer, text) => reports.set(peer, { report: { version: '', text }, rates: [] }),
     send,
     admit,
     license: ({ customer = 'cust_test', nodes = 5, services = 10, days = 365 } = {}) =>

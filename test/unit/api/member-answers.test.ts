@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import t from 'tap';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
+import { EMPTY_REPORT } from '../../../src/api/state/own-report.ts';
 import { countedFault } from '../../../src/vocabulary/time/period.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { createHome } from '../cli/run-cli.ts';
@@ -14,9 +15,12 @@ type Json = ReturnType<typeof JSON.parse>;
 /** Gets a well-formed answer. Undefined: the rule has answered by itself. */
 type Rule = (path: string, honest: Json, response: ServerResponse) => unknown;
 
+const CONDITION = { code: 'x', severity: 'warning', area: 'host', subject: null, about: null, steps: [] };
+
 t.setTimeout(180_000);
 t.test('the answers of a limited member', async (t) => {
   let rule: Rule = (_, honest) => honest;
+  let report: Json;
   const server = createServer(async ({ url = '' }, response) => {
     const honest = await hq.send('GET', url, { token: hq.token });
     response.statusCode = honest.status;
@@ -149,11 +153,24 @@ t.test('the answers of a limited member', async (t) => {
       (await ask('/v1/services')).body.services.map((one: Json) => one.deviations.length).join(),
       '1,0',
     );
-    const status = await arctic('status --all --details');
-    t.match(status, /on branch[^\n]*: service own.*111 packets/s);
-    t.notMatch(status, /222 packets|on branch[^\n]*: service other/);
-
     const { services } = (await send('GET', '/v1/services', { token })).body;
+    const faults = deviations.map((one) => countedFault(one, 'direct', since));
+    const [own, other] = services.map(({ id }: Json) => id);
+    const hub = { name: 'lyon', service: 'other', service_id: other, is_whole: true };
+    report = {
+      ...EMPTY_REPORT,
+      conditions: [{ ...CONDITION, text: 'no \u001b[2J\nescape' }],
+      services: [own, other].map((id) => ({ id, faults, exits: null, waits_for: null })),
+      passed: [{ service_id: other, exit_id: lyon, fault: { ...faults[1], hub } }],
+    };
+    hq.holdReport(branch, JSON.stringify(report));
+    const status = await arctic('status --details');
+    t.match(status, /on branch[^\n]*: service own.*111 packets/s);
+    t.match(status, 'no \ufffd[2J\ufffdescape');
+    t.notMatch(status, /222 packets|on branch[^\n]*: service other/);
+    hq.holdReport(branch, JSON.stringify({ ...report, lost: [null] }));
+    t.match(await arctic('status'), 'no report from branch: its report cannot be read');
+
     const period = { entry: 'first', traffic: 'direct', protocols: 'all', cause: 'no_route', detail: null };
     const periods = services.map(({ id }: Json) => ({
       ...{ ...period, service_id: id, service: 'other' },
@@ -174,14 +191,11 @@ t.test('the answers of a limited member', async (t) => {
       if (typeof value === 'string') return pick(['', '\u001b[2J', '__proto__', null, undefined]);
       return typeof value === 'number' ? pick([-1, 1e300, 0.5, '1']) : pick([null, [], {}, undefined]);
     };
-    rule = (path, honest) =>
-      path === '/v1/cluster/identity'
-        ? honest
-        : JSON.parse(
-            JSON.stringify(honest, (key, value) =>
-              key !== '' && random.fraction() < 0.01 ? changed(value) : value,
-            ),
-          );
+    const spoil = (honest: Json, share: number): string =>
+      JSON.stringify(honest, (key, value) =>
+        key !== '' && random.fraction() < share ? changed(value) : value,
+      );
+    rule = (path, honest) => (path === '/v1/cluster/identity' ? honest : JSON.parse(spoil(honest, 0.01)));
     const commands = [
       'status',
       'status --all',
@@ -194,6 +208,7 @@ t.test('the answers of a limited member', async (t) => {
     const spoiled: string[] = [];
     for (let round = 0; round < 12; round += 1)
       for (const command of commands) {
+        hq.holdReport(branch, spoil(report, 0.02));
         const text = await arctic(command);
         if (/^Error/m.test(text) || text.includes('\u001b')) spoiled.push(`${command}: ${text}`);
       }

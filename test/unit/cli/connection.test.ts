@@ -117,14 +117,13 @@ t.test('what belongs to one host is asked of that host alone, however well anoth
   paris.asked.length = 0;
   // The member that answered last is remembered, which must not make it answer for the other.
   for (const command of [
-    'events list',
-    'events get evt_1',
+    'events list --after 7',
+    'events get 7',
     'events tail',
-    'replay',
+    'replay --until 7',
+    'status --since 7',
     'drift',
-    'audit export',
-    'services top',
-    'services flows svc_1',
+    'audit export --since 7',
     `services create --target-peer ${OTHER}`,
     'health',
     'peers remove-self --yes',
@@ -141,6 +140,16 @@ t.test('what belongs to one host is asked of that host alone, however well anoth
   // Any member sends on what names the host.
   t.equal((await home.run(['drift', '--peer', 'london'])).code, 0);
   t.match(paris.asked.at(-1), { path: '/v1/drift', headers: { 'x-arctic-peer': LOCAL } });
+  for (const command of [
+    'status',
+    'history',
+    'console',
+    'audit export',
+    'events list',
+    'replay',
+    'drift --all',
+  ])
+    t.match((await home.run(command.split(' '))).stderr, /asked paris instead/, command);
 });
 
 t.test('the default peer is asked again as soon as it answers', async (t) => {

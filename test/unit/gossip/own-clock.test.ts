@@ -32,3 +32,15 @@ t.test('who does not answer has no say', async (t) => {
   t.equal(reason([-120_000], 'unreachable'), undefined);
   t.match(reason([-120_000], 'suspect'), /ahead/, 'one that may be gone has');
 });
+
+t.test('branches outvote a standby whose clock is behind, and cannot outvote the hub', async (t) => {
+  const withBranches = (standby: number, ...branches: number[]) =>
+    clockHoldReason(
+      [standby, ...branches].map((skew, i) => ({ peer: `peer_${i}`, state: 'active', skew })),
+      { peers: { get: (id) => ({ name: id, role: id === 'peer_0' ? undefined : 'limited' }) } },
+    );
+  const late = -3 * 86_400_000;
+  t.equal(withBranches(late, 0, 0, 0), undefined);
+  t.equal(withBranches(0, late, late, late), undefined);
+  t.match(withBranches(late, late, late, 0), /ahead of the clock of peer_0,/);
+});

@@ -1,0 +1,88 @@
+/** Follows whether this host's firewall lets any client through. `doctor` makes the same check, with every route. */
+
+import { namedExits } from '../../projections/desired/relevant.ts';
+import { matchesOf } from '../../projections/sites/matches.ts';
+import type { Views } from '../../projections/views.ts';
+import type { FirewallObstacle } from '../health/facts.ts';
+import type { FirewallDeps } from '../host/firewall/reader.ts';
+import { type Configuration, type SurveyOptions, surveyFirewall } from '../host/firewall/survey.ts';
+import { recurring } from '../scheduling/recurring.ts';
+import { createTimeShare } from '../scheduling/time-share.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
+import type { Clock } from '../vocabulary/clock.ts';
+
+export interface ForwardWatchDeps extends FirewallDeps {
+  readonly clock: Pick<Clock, 'after' | 'monotonic'>;
+  readonly views: Views;
+  readonly logger: Record<'debug', (fields: object, text: string) => void>;
+}
+
+const POLL_MS = 2_000;
+/** iptables-legacy and the interfaces change without a new generation of the ruleset. */
+const RECHECK_MS = 60_000;
+/** Checks take at most this share of the time. */
+const CHECK_SHARE = 1 / 200;
+/** For each side. Every route is evaluated against every rule. */
+const MAX_ROUTES = 8;
+
+function configurationOf(views: Views, local: PeerId): Configuration {
+  const self = views.peers.get(local);
+  const routesOn = (side: 'entry' | 'exit') =>
+    views.services
+      .list()
+      .values()
+      .filter((one) => (side === 'entry' ? one.source_peer_id === local : namedExits(one).includes(local)))
+      .flatMap(({ id }) => matchesOf(views, id))
+      .take(MAX_ROUTES)
+      .map((route) => ({ ...route, side }));
+  return {
+    name: self?.name,
+    appliesForwardRules: self?.forward_rules === 'apply',
+    siteNetworks: self?.site_id === undefined ? undefined : (self.client_networks ?? []),
+    routes: [...routesOn('entry'), ...routesOn('exit')],
+    hasEntryRoutes: true,
+  };
+}
+
+export function createForwardWatch(
+  local: PeerId,
+  options: Pick<SurveyOptions, 'ports' | 'parentInterface'>,
+  { kernel, clock, views, logger }: ForwardWatchDeps,
+) {
+  const share = createTimeShare(CHECK_SHARE);
+  let obstacles: readonly FirewallObstacle[] = [];
+  let last = { inputs: [] as readonly unknown[], at: Number.NEGATIVE_INFINITY };
+  let turn: Promise<void> | undefined;
+
+  async function check(): Promise<void> {
+    const inputs = [await kernel.nft.generation(), views.services.list(), views.peers.list()];
+    const at = clock.monotonic();
+    if (inputs.every((one, index) => one === last.inputs[index]) && at - last.at < RECHECK_MS) return;
+    last = { inputs, at };
+    const configuration = configurationOf(views, local);
+    const survey =
+      configuration.routes.length > 0
+        ? await surveyFirewall({ ...options, configuration: async () => configuration }, { kernel, clock })
+        : undefined;
+    obstacles = survey?.stopsClients ? survey.kernel.obstacles : [];
+    share.spend(at, clock.monotonic() - at);
+  }
+  const poll = recurring(clock, POLL_MS, () => {
+    if (clock.monotonic() < share.restUntil()) return;
+    turn ??= check()
+      .catch((error: unknown) => logger.debug({ err: error }, 'could not check the firewall'))
+      .finally(() => {
+        turn = undefined;
+      });
+  });
+
+  return {
+    /** Empty while some client gets through. */
+    obstacles: () => obstacles,
+    start: poll.start,
+    async stop(): Promise<void> {
+      poll.stop();
+      await turn;
+    },
+  };
+}
