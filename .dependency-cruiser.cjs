@@ -49,7 +49,7 @@ const ROOMS = {
     'projections/verdict',
     'src/audit',
     'projections/history/availability.ts',
-    'projections/history/service-times.ts',
+    'projections/history/stretches.ts',
     'cli/answers.ts',
     'cli/output/shell-word.ts',
   ],

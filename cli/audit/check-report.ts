@@ -5,9 +5,10 @@
  * what no release may change: the periods, the totals, the gaps, the page's layout, and the rows of changes and plaintext. A bundle
  * counts as older only if the collector's own signed history says so too, so nobody gains by naming another version in it.
  */
+
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { FILES, FIRST_FORMAT } from '../../src/audit/bundle.ts';
+import { FILES, FIRST_FORMAT, THIRD_FORMAT } from '../../src/audit/bundle.ts';
 import { reportPage } from '../../src/audit/report-page.ts';
 import { type ReportSummary, readReportSummary } from '../../src/audit/summary.ts';
 import { isOlder } from '../../src/vocabulary/version.ts';
@@ -16,6 +17,7 @@ import { counted } from '../text/audit-verdict.ts';
 import { type OpenedBundle, textIn } from './bundle.ts';
 import type { Findings } from './findings.ts';
 import { type Report, ROUTE_IDENTITY, routeLines } from './report.ts';
+import { availabilityLines } from './sites.ts';
 import { PERIOD_COLUMNS } from './summary.ts';
 
 export interface ReportCheck {
@@ -126,16 +128,22 @@ export async function checkReport(
   }
 
   const summary = readReportSummary(textIn(parts, FILES.summary));
+  // This release does not infer the figures by site as 1.11 did. The page and availability.csv must still agree with them.
+  const inferred =
+    index.format === THIRD_FORMAT && summary?.opening ? { opening: summary.opening } : undefined;
   const passed = {
     [FILES.summary]:
-      summary !== undefined && isDeepStrictEqual(figuresOf(summary), figuresOf(report.summary)),
+      summary !== undefined &&
+      isDeepStrictEqual(figuresOf(summary), figuresOf({ ...report.summary, ...inferred })),
     [FILES.page]: summary !== undefined && sumOf([reportPage(summary)]) === parts.get(FILES.page)?.sha256,
     [FILES.periods]: await hasRows(
       pathOf(FILES.periods),
       report.files.get(FILES.periods) ?? [],
       PERIOD_COLUMNS.length - 1,
     ),
-    [FILES.availability]: !differing.includes(FILES.availability),
+    [FILES.availability]: inferred
+      ? sumOf(availabilityLines(inferred.opening.sites)) === parts.get(FILES.availability)?.sha256
+      : !differing.includes(FILES.availability),
     [FILES.routes]: hasRoutes,
   };
   const faults = Object.entries(passed).flatMap(([name, isPassed]) => (isPassed ? [] : edited(name)));

@@ -58,7 +58,7 @@ async function writeBundle(job: Job, period: ReportPeriod, target: string) {
     const routes = await routeLines(findings.own, (entry) => usage.get(entry) ?? 'it is no longer a member');
     return {
       members: findings.members,
-      files: [...reportOf(findings, records, period).files, [FILES.routes, routes] as const],
+      files: [...(await reportOf(findings, records, period)).files, [FILES.routes, routes] as const],
     };
   });
   const index: BundleIndex = {

@@ -9,14 +9,12 @@ import {
   type Claim,
   claimOf,
   MIN_LACKING_MS,
-  overlapOf,
   plaintextClaims,
   releasedTimes,
-  type Stretch,
   serviceTimes,
-  stretchOf,
 } from '../../projections/history/service-times.ts';
 import { silentUses } from '../../projections/history/silent-uses.ts';
+import { joined, overlapOf, type Stretch, stretchOf, without } from '../../projections/history/stretches.ts';
 import {
   type Collected,
   collect,
@@ -26,13 +24,14 @@ import {
 } from '../../projections/verdict/collect.ts';
 import { type Merged, type MergeResult, merge } from '../../projections/verdict/merge.ts';
 import { distance, spanOver } from '../../projections/verdict/spans.ts';
-import { BUNDLE_FORMAT, type BundleIndex } from '../../src/audit/bundle.ts';
+import { BUNDLE_FORMAT, type BundleIndex, THIRD_FORMAT } from '../../src/audit/bundle.ts';
 import type { Redating } from '../../src/audit/comparison.ts';
 import { inSlices } from '../../src/scheduling/slices.ts';
 import { isoTime, MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import { CAUSES, type Period } from '../../src/vocabulary/time/period.ts';
 import { type Peer, withLog } from './history.ts';
 import { asUnreadable, type MemberRecord, type Records } from './records.ts';
+import { recoveredBy, spliced, withRecovered } from './restored.ts';
 
 /** The newest so many changes are put into words for the page. */
 export const MAX_ENTRIES = 2_000;
@@ -68,7 +67,7 @@ export interface Findings {
   readonly plaintext: readonly Claim[] | undefined;
 }
 
-/** `isOlder`: the bundle has an older format, and keeps the figures of its release. */
+/** `isOlder`: the bundle is of 1.10, and keeps the figures of that release. */
 type Scope = Stretch & { readonly isOlder: boolean };
 
 const endOf = (log: LogReader): number =>
@@ -76,9 +75,13 @@ const endOf = (log: LogReader): number =>
 const instant = (ms: number) => ({ first: ms, last: ms });
 
 /** The periods of one log, and its claims about the services. `end` may lie a little past the end of the log. */
-async function readLog(log: LogReader, range: Scope, end: number) {
+async function readLog(
+  log: LogReader,
+  range: Scope,
+  end: number,
+): Promise<{ periods: Period[]; claims: Claim[] }> {
   const [peer_id, recorded] = [log.origin, endOf(log)];
-  if (recorded <= range.from) return { periods: [], claims: [] };
+  if (recorded <= range.from || range.until < range.from) return { periods: [], claims: [] };
   const question = { since: instant(range.from), until: instant(Math.min(range.until, recorded - 1)) };
   const lasting = <Span extends { readonly until: string | null }>(span: Span): Span =>
     span.until === isoTime(recorded) ? { ...span, until: null } : span;
@@ -159,8 +162,14 @@ async function readRedated(other: LogReader, { from, until }: Redating, range: S
   };
 }
 
-async function readMember(record: MemberRecord & { readonly log: LogReader }, range: Scope) {
-  const { log, history, others } = record;
+/** `recovered` are the versions that have a stretch which a restore took from the log. `others` lacks them. */
+type OpenRecord = MemberRecord & {
+  readonly log: LogReader;
+  readonly recovered: readonly { readonly log: LogReader; readonly stretch: Stretch }[];
+};
+
+async function readMember(record: OpenRecord, range: Scope) {
+  const { log, history, others, recovered } = record;
   const recorded = endOf(log);
   // Each member exports by its own clock, and a little after the collector.
   const isCurrent =
@@ -168,6 +177,14 @@ async function readMember(record: MemberRecord & { readonly log: LogReader }, ra
     range.until - recorded <= MAX_SKEW_MS;
   const end = isCurrent ? Math.max(recorded, range.until) : recorded;
   const own = await readLog(log, range, end);
+  for (const { log: earlier, stretch } of recovered) {
+    const found = await readLog(earlier, { ...range, ...overlapOf(range, stretch) }, stretch.until);
+    own.periods = spliced(own.periods, found.periods, stretch);
+    own.claims = [
+      ...own.claims.flatMap((one) => without([one], [stretch]).map((part) => ({ ...one, ...part }))),
+      ...found.claims.map((one) => ({ ...one, ...overlapOf(one, stretch) })),
+    ];
+  }
   const replaced = [];
   const redated = [];
   for (const { database, redating } of others) {
@@ -187,26 +204,21 @@ async function readMember(record: MemberRecord & { readonly log: LogReader }, ra
   };
 }
 
-/** Overlapping stretches become one, with the reason of the earliest. */
-export function joined<One extends Stretch>(stretches: readonly One[]): readonly One[] {
-  const all: One[] = [];
-  for (const one of stretches.toSorted((a, b) => a.from - b.from)) {
-    const last = all.at(-1);
-    if (last === undefined || last.until < one.from) all.push(one);
-    else all[all.length - 1] = { ...last, until: Math.max(last.until, one.until) };
-  }
-  return all;
-}
-
 /** One member whose record cannot be read leaves the others readable. */
-const oneByOne = (source: Source): Source => ({
+const oneByOne = (source: Source, opened: ReadonlyMap<string, OpenRecord | string>): Source => ({
   outline: source.outline,
   async records(members, query, outline) {
     const all = new Map<string, HostRecord | string>();
     for (const member of members) {
-      const found = await source
-        .records([member], query, outline)
-        .then((one) => one.get(member.id), asUnreadable);
+      const ask = (logs: Source) =>
+        logs.records([member], query, outline).then((one) => one.get(member.id), asUnreadable);
+      const record = opened.get(member.id);
+      let found = await ask(source);
+      for (const { log, stretch } of typeof record === 'object' ? record.recovered : []) {
+        const earlier = await ask(sourceOfLogs(log, async () => log));
+        if (typeof found === 'object' && typeof earlier === 'object')
+          found = withRecovered(found, earlier, stretch);
+      }
       if (found !== undefined) all.set(member.id, found);
     }
     return all;
@@ -230,10 +242,11 @@ async function mergeRecords(source: Source, query: Query) {
 
 async function findingsIn(
   records: Records,
-  opened: ReadonlyMap<string, (MemberRecord & { readonly log: LogReader }) | string>,
+  opened: ReadonlyMap<string, OpenRecord | string>,
   period: ReportPeriod,
-  isOlder: boolean,
+  format: string,
 ): Promise<Findings> {
+  const isOlder = format !== BUNDLE_FORMAT && format !== THIRD_FORMAT;
   const logOf = (id: string): LogReader | string => {
     const record = opened.get(id) ?? 'it was never a member';
     return typeof record === 'string' ? record : record.log;
@@ -241,7 +254,10 @@ async function findingsIn(
   const own = logOf(records.collector);
   if (typeof own === 'string') throw new TypeError('the collector has no log');
   const query = { since: period.since ?? isoTime(0), until: period.until ?? undefined, limit: MAX_ENTRIES };
-  const logs = oneByOne(sourceOfLogs(own, async (id) => logOf(id)));
+  const logs = oneByOne(
+    sourceOfLogs(own, async (id) => logOf(id)),
+    opened,
+  );
   const { collected, merged } = await mergeRecords(logs, query);
   const { roster, accounts } = collected;
   const until = Math.min(Date.parse(collected.until), endOf(own));
@@ -319,17 +335,33 @@ export async function withFindings<Result>(
   format: string = BUNDLE_FORMAT,
 ): Promise<Result> {
   const { openLogReader } = await import('../../events/log/log.ts');
-  const opened = new Map<string, (MemberRecord & { readonly log: LogReader }) | string>();
+  const logs: LogReader[] = [];
+  function open(path: string): LogReader {
+    logs.push(openLogReader({ path }));
+    return logs.at(-1) as LogReader;
+  }
+  function openRecord(record: MemberRecord): OpenRecord {
+    const log = open(record.database);
+    const versions = record.others.map((version) => {
+      const earlier = open(version.database);
+      const stretch =
+        format === BUNDLE_FORMAT && !version.redating ? recoveredBy(log, endOf(earlier)) : undefined;
+      return { version, log: earlier, stretch };
+    });
+    return {
+      ...{ ...record, log },
+      others: versions.flatMap(({ version, stretch }) => (stretch ? [] : version)),
+      recovered: versions.flatMap(({ log: earlier, stretch }) => (stretch ? { log: earlier, stretch } : [])),
+    };
+  }
   try {
+    const opened = new Map<string, OpenRecord | string>();
     for (const { peer_id } of records.peers) {
       const record = await records.recordOf(peer_id);
-      opened.set(
-        peer_id,
-        typeof record === 'string' ? record : { ...record, log: openLogReader({ path: record.database }) },
-      );
+      opened.set(peer_id, typeof record === 'string' ? record : openRecord(record));
     }
-    return await use(await findingsIn(records, opened, period, format !== BUNDLE_FORMAT));
+    return await use(await findingsIn(records, opened, period, format));
   } finally {
-    for (const record of opened.values()) if (typeof record !== 'string') record.log.close();
+    for (const log of logs) log.close();
   }
 }

@@ -4,14 +4,14 @@ import { reasonOf } from '../../events/explanation.ts';
 import { actorName } from '../../events/text/describe.ts';
 import { createDirectory } from '../../projections/history/directory.ts';
 import { createInviters } from '../../projections/history/inviter.ts';
-import { overlapOf } from '../../projections/history/service-times.ts';
+import { lasts, overlapOf } from '../../projections/history/stretches.ts';
 import type { RouteTerms, Term, Terms } from '../../projections/history/terms.ts';
 import type { Opening } from '../../src/audit/summary.ts';
 import { siteText } from '../../src/vocabulary/sites.ts';
 import { ruleText } from '../../src/vocabulary/text/access-text.ts';
-import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isoTime, timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
-import { lasts, type SiteIndex } from './sites.ts';
+import type { SiteIndex } from './sites.ts';
 
 /** Of one row. */
 const MAX_FLOWS = 5;
@@ -25,7 +25,7 @@ export function grantsOf(
   const invitationBehind = createInviters(log);
   const wasInForce = (term: Term<unknown>): boolean => lasts(overlapOf(term, range));
 
-  function grantOf({ from, until, event }: Term<unknown>, reason?: string | null) {
+  function grantOf({ from, until, event, endedBy }: Term<unknown>, reason?: string | null) {
     const invitation = invitationBehind(event);
     const decision = invitation?.event ?? event;
     return {
@@ -34,6 +34,10 @@ export function grantsOf(
       author: actorName(decision.actor, nameOf),
       invited: invitation ? (nameOf(invitation.peer) ?? invitation.peer) : null,
       reason: reason ?? reasonOf(log, decision).reason ?? null,
+      withdrawn:
+        endedBy && until < range.until && until === timeOf(endedBy.hlc)
+          ? { author: actorName(endedBy.actor, nameOf), reason: reasonOf(log, endedBy).reason ?? null }
+          : null,
     };
   }
 

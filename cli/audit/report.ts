@@ -190,12 +190,12 @@ export const redatedText = ({ name, events, from, until }: ReturnType<typeof red
   `${name} has changed the times of ${counted(events, 'event')} between ${utcText(from)} and ${utcText(until)}. The report also counts the plaintext at the original times`;
 
 /** @param format that of the bundle */
-export function reportOf(
+export async function reportOf(
   findings: Findings,
   records: Records,
   period: Period,
   format = BUNDLE_FORMAT,
-): Report {
+): Promise<Report> {
   const changes = changeRows(findings.own, records.own, period);
   const incidents = storyOf(findings.collected, findings.merged)
     .incidents.filter(({ severity, cause }) => severity !== 'info' || isAgentEnd(cause))
@@ -217,7 +217,7 @@ export function reportOf(
     a < b ? -1 : Number(a > b),
   );
   const lineOf = (row: Partial<Row>): string => spreadsheetRow(cellsOf(row));
-  const opening = format === BUNDLE_FORMAT ? openingOf(findings) : undefined;
+  const { opening, index } = format === BUNDLE_FORMAT ? await openingOf(findings) : {};
   const summary = summaryOf(findings, records.own.report.header.exported_at, opening);
   return {
     summary,
@@ -225,7 +225,7 @@ export function reportOf(
     files: new Map<string, readonly string[]>([
       [FILES.page, [reportPage(summary)]],
       [FILES.summary, [jsonFile(summary)]],
-      [FILES.periods, periodLines(findings)],
+      [FILES.periods, periodLines(findings, index)],
       ...(opening ? [[FILES.availability, availabilityLines(opening.sites)] as const] : []),
       // The notes about the report itself come first.
       [FILES.report, [REPORT_HEAD, ...[...noteRows(findings, records, period), ...dated].map(lineOf)]],

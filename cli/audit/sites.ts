@@ -1,7 +1,8 @@
 /** The sites of a bundle's report, and their availability. A host without a site is a site of its own. */
 
-import { availabilityOf, type HostState, statesIn } from '../../projections/history/availability.ts';
-import { overlapOf, type Stretch, stretchOf } from '../../projections/history/service-times.ts';
+import { type Availability, availabilityOf, withHolders } from '../../projections/history/availability.ts';
+import { hostStates } from '../../projections/history/hearing.ts';
+import { lasts, overlapOf, type Stretch, stretchOf } from '../../projections/history/stretches.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
@@ -13,8 +14,6 @@ import type { Findings } from './findings.ts';
 
 /** A gateway is a member for up to this long before it gets its site, or after it has lost that. It is no site of its own meanwhile. */
 const SETUP_MS = 600_000;
-
-export const lasts = ({ from, until }: Stretch): boolean => from < until;
 
 export type SiteIndex = ReturnType<typeof indexSites>;
 
@@ -41,20 +40,9 @@ export function indexSites({ collected: { roster } }: Findings, { hosts, fold }:
   };
 }
 
-export function sitesOf(
-  { range, members, merged }: Findings,
-  terms: Terms,
-  index: SiteIndex,
-): Opening['sites'] {
-  const states = Map.groupBy(
-    [
-      ...merged.merged.flatMap(({ incident }) => statesIn(incident)),
-      ...members.flatMap(({ peer_id, lacking }) =>
-        lacking.map(({ from, until }): HostState => ({ peer_id, state: 'unknown', from, until })),
-      ),
-    ],
-    ({ peer_id }) => peer_id,
-  );
+export function sitesOf({ range, collected }: Findings, terms: Terms, index: SiteIndex): Opening['sites'] {
+  const { roster, accounts } = collected;
+  const statesOf = hostStates(roster, accounts);
   const networks = Map.groupBy(terms.networks, ({ value }) => value.owner);
   const lives = new Map(terms.sites.map((one) => [one.key, one]));
   return [...Map.groupBy(index.gateways, ({ site }) => site)]
@@ -66,8 +54,17 @@ export function sitesOf(
         .map((one) => overlapOf(one, range))
         .filter(lasts);
       if (parts.length === 0) return [];
-      const totals = parts.map((life) => availabilityOf(life, all, (peer) => states.get(peer) ?? []));
-      const sum = (name: keyof (typeof totals)[number]) => totals.reduce((ms, one) => ms + one[name], 0);
+      const totals = parts.map((life) =>
+        availabilityOf(
+          life,
+          all,
+          withHolders(
+            statesOf,
+            roster.sites?.find((one) => one.id === id),
+          ),
+        ),
+      );
+      const sum = (name: keyof Availability) => totals.reduce((ms, one) => ms + one[name], 0);
       const life = { from: parts[0]?.from ?? 0, until: parts.at(-1)?.until ?? 0 };
       const isIn = (one: Stretch): boolean => lasts(overlapOf(one, life));
       return {

@@ -1,11 +1,10 @@
 /** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
 
-import {
-  evidenceOf,
-  plaintextTimes,
-  type Stretch,
-  type Traffic,
-} from '../../projections/history/service-times.ts';
+import { Fold } from '../../projections/fold.ts';
+import { beginning, changesIn, foldAt } from '../../projections/history/past.ts';
+import { matrixOf } from '../../projections/history/reach.ts';
+import { evidenceOf, plaintextTimes, type Traffic } from '../../projections/history/service-times.ts';
+import type { Stretch } from '../../projections/history/stretches.ts';
 import { termsIn } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
@@ -13,11 +12,12 @@ import { fateLines } from '../../projections/verdict/story-text.ts';
 import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
 import { spreadsheetRow } from '../../src/audit/report-rows.ts';
 import type { Opening, ReportSummary } from '../../src/audit/summary.ts';
-import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { atOnce } from '../../src/scheduling/slices.ts';
+import { endOfMs, isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import { grantsOf } from './grants.ts';
 import { readableOf } from './readable.ts';
-import { indexSites, sitesOf } from './sites.ts';
+import { indexSites, type SiteIndex, sitesOf } from './sites.ts';
 
 /** Only the last one is wording. */
 export const PERIOD_COLUMNS = [
@@ -36,20 +36,25 @@ const periodsIn = ({ times, range, plaintext = [] }: Findings) => [
   ...plaintextTimes(range, plaintext).map((one) => ({ ...one, traffic: evidenceOf(one) })),
 ];
 
-export function periodLines(findings: Findings): readonly string[] {
+/** @param sites absent for an older bundle, whose rows name the gateway */
+export function periodLines(findings: Findings, sites?: SiteIndex): readonly string[] {
   const { nameOf } = indexRoster(findings.collected.roster);
-  const rows = periodsIn(findings).map(
-    ({ service_id, peer_id, from, until, traffic, is_partial, cause, text }) => [
+  const rows = periodsIn(findings).map((one) => {
+    const { service_id, peer_id, from, until, traffic, is_partial, cause, text } = one;
+    const site = sites?.siteOf(peer_id, from) ?? peer_id;
+    return [
+      ...[nameOf(service_id), sites?.nameOf(site) ?? nameOf(site), cellTime(from), cellTime(until)],
       ...[
-        nameOf(service_id),
-        nameOf(peer_id),
-        cellTime(from),
-        cellTime(until),
         String((until - from) / 1_000),
+        traffic,
+        is_partial ? 'part' : 'all',
+        cause,
+        service_id,
+        site,
+        text,
       ],
-      ...[traffic, is_partial ? 'part' : 'all', cause, service_id, peer_id, text],
-    ],
-  );
+    ];
+  });
   return [`\ufeff${spreadsheetRow(PERIOD_COLUMNS)}`, ...rows.map(spreadsheetRow)];
 }
 
@@ -106,14 +111,19 @@ export const lackingIn = ({ members }: Findings): ReportSummary['lacking'] =>
     })),
   );
 
-export function openingOf(findings: Findings): Opening {
-  const terms = termsIn(findings.own);
+export async function openingOf(findings: Findings) {
+  const { own, range } = findings;
+  const terms = termsIn(own);
   const index = indexSites(findings, terms);
-  return {
+  const from = { ...beginning(), fold: new Fold(own.claims()) };
+  const { fold } = await foldAt(changesIn(own), { hlc: endOfMs(range.until) }, { from });
+  const opening: Opening = {
     sites: sitesOf(findings, terms, index),
     readable: readableOf(findings, terms, index),
+    matrix: atOnce(matrixOf(fold)),
     ...grantsOf(findings, terms, index),
   };
+  return { opening, index };
 }
 
 export function summaryOf(findings: Findings, exported_at: string, opening?: Opening): ReportSummary {

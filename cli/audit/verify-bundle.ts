@@ -85,7 +85,7 @@ const recompute = (bundle: OpenedBundle, version: string) =>
     bundle.records,
     bundle.index,
     async (findings) => {
-      const report = reportOf(findings, bundle.records, bundle.index, bundle.index.format);
+      const report = await reportOf(findings, bundle.records, bundle.index, bundle.index.format);
       const check = await checkReport(bundle, findings, report, version);
       return { ...report.summary, redated: redatedIn(findings), check };
     },

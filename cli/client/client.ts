@@ -67,8 +67,6 @@ export interface Client {
    * @throws Failure with a recovery token, which must not leave its host
    */
   member(peerId: string, timeoutMs?: number): Client;
-  /** A client whose questions about the past are answered from this agent's copy of a member's record (`GET /v1/copies`). */
-  copyOf(peerId: string): Client;
   /** A new token of the saved credential, for another program. @throws Failure without a saved credential */
   issueToken(scopes: readonly string[]): Promise<AnswerTo<'POST /v1/oauth/token'>>;
   /** False if the answers come from the log of one host. */
@@ -100,8 +98,6 @@ export interface ClientOptions {
   readonly authority: Authority;
   /** Value of `X-Arctic-Peer`. */
   readonly forwardTo: string | undefined;
-  /** The member from whose copy the answers come. */
-  readonly copyOf?: string;
   readonly version: string;
   /** Of each request, in place of the usual timeout. */
   readonly timeoutMs?: number | undefined;
@@ -313,10 +309,7 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
     const proof = call.open && authority.kind !== 'recovery' ? {} : await credentials(call.newToken);
     return {
       method,
-      path:
-        options.copyOf === undefined
-          ? withQuery(path, call.query)
-          : withQuery(`/v1/copies/${options.copyOf}/query`, { request: withQuery(path, call.query) }),
+      path: withQuery(path, call.query),
       timeoutMs: call.timeoutMs ?? options.timeoutMs,
       headers: {
         ...headersOf(call.headers ?? {}, call.direct !== true),
@@ -477,8 +470,6 @@ export function createClient(options: ClientOptions, deps: Dependencies): Client
         deps,
       );
     },
-    copyOf: (copyOf) =>
-      createClient({ ...options, copyOf, target: { cluster, endpoints: [answered], unknown: false } }, deps),
     reachesMembers: authority.kind !== 'file' || authority.hasMembers,
     forwardedTo: options.forwardTo,
     endpoint: () => answered,

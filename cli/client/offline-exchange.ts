@@ -12,14 +12,16 @@ export async function openOfflineExchange(
   members?: MemberDatabases,
 ): Promise<Exchange> {
   const { openOfflineApi } = await import('../../src/api/offline.ts');
-  const api = await openOfflineApi(path, deps.clock).finally(startProgress(deps, 'reading the log').end);
+  const api = await openOfflineApi(path, deps.clock, members).finally(
+    startProgress(deps, 'reading the log').end,
+  );
   const { host, position, endedAt } = api;
   const end = endedAt === undefined ? 'is empty' : `ends at ${utcText(endedAt)} (position ${position})`;
   deps.terminal.note(printable(`Note: this is the log of ${host}. It ${end}.`));
   const opened = new Map([[path, Promise.resolve(api)]]);
   async function apiOf(peerId: string | undefined) {
     const file = peerId === undefined || members === undefined ? path : await members(peerId);
-    const one = opened.get(file) ?? openOfflineApi(file, deps.clock);
+    const one = opened.get(file) ?? openOfflineApi(file, deps.clock, members);
     opened.set(file, one);
     return one;
   }

@@ -12,8 +12,8 @@ import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
 import { show, showTime } from '../fields.ts';
+import { membersOfBundle, ONE_HOST } from '../members/bundle.ts';
 import { askMembers, membersAmong, type Reply } from '../members/members.ts';
-import { membersOfBundle, ONE_HOST } from '../members/past.ts';
 import { printable } from '../output/terminal.ts';
 import { readBound } from '../parse/filters.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
@@ -109,7 +109,7 @@ function trafficLines(
       `since:    ${utcText(since)}${span}`,
       `size:     ${one.at_least || (until === null && !isLive) ? 'at least ' : ''}${amountText(one)}`,
       ...(sample === null ? [] : [`sample:   ${flowText(sample)}`]),
-      outcome === 'failed' ? `reason:   ${suspect}` : `suspect:  ${suspect ?? 'no rule was found'}`,
+      `suspect:  ${suspect ?? 'no rule was found'}`,
     ].map((line) => entry(line, columns, '    ')),
   ];
 }

@@ -6,19 +6,19 @@ import type { Answer, ItemOf } from '../answers.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
+import { speedThen } from '../members/entry-speed.ts';
+import { noteSilent } from '../members/members.ts';
+import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
+import type { Input } from '../parse/input.ts';
+import { checkPositions, readWholeMoment } from '../parse/moment.ts';
+import { ruleLines } from '../text/access-lines.ts';
 import {
   accessSources,
   allEvents,
   incidentSection,
   isInIncident,
   type JoinedHistory,
-  withEntries,
-} from '../members/entry-history.ts';
-import { speedThen } from '../members/entry-speed.ts';
-import { emptyHint, type Range, rangeText, readRange, unknownName } from '../parse/filters.ts';
-import type { Input } from '../parse/input.ts';
-import { checkPositions, readWholeMoment } from '../parse/moment.ts';
-import { ruleLines } from '../text/access-lines.ts';
+} from '../text/history.ts';
 import { speedLines } from '../text/speed.ts';
 import { authorText, entry, exitsText, lateSection, lifeLine } from '../text/story.ts';
 import { FILTERS, timeline } from './timeline.ts';
@@ -132,12 +132,13 @@ export const history: Run = async (context, input) => {
     throw usageFailure(`--${misplaced} applies to the timeline of the cluster; leave out THING.`);
   const client = await context.hostClient();
   const query = { of: input.arg(0), ...range, limit: input.number('limit') };
-  const own = await client.get('/v1/history', { query });
-  const [joined, speed] = await Promise.all([
-    withEntries(context, client, query, own),
-    // A copy of the log has no measurements.
-    input.text('db') === undefined ? speedThen(client, own, range, context.clock.now()) : undefined,
-  ]);
+  const joined = (await client.get('/v1/history', {
+    query: { ...query, scope: 'cluster' },
+  })) as JoinedHistory;
+  noteSilent(context, joined.entries, 'the state of the traffic that entered at');
+  // A copy of the log has no measurements.
+  const speed =
+    input.text('db') === undefined && (await speedThen(client, joined, range, context.clock.now()));
   const answer = { ...joined, ...(speed && { speed }) };
   const events = allEvents(answer, query.limit).filter((event) => !isInIncident(event, answer));
   const unknown = answer.network === null && answer.matches.length === 0;

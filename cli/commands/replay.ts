@@ -6,6 +6,7 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Answer, Replayed, StateCompared } from '../answers.ts';
 import type { Run } from '../command.ts';
+import type { PastState } from '../compose/past.ts';
 import type { Context } from '../context.ts';
 import { effectText } from '../effect/text.ts';
 import { usageFailure } from '../failure.ts';
@@ -105,6 +106,13 @@ export const replay: Run = async (context, input) => {
     throw usageFailure(
       `--${verify ? 'verify' : 'rebuild'} applies to the whole log; leave out --until, --projection and --diff-with.`,
     );
+  if (
+    input.flag('compose') &&
+    (verify || rebuild || (question.diffWith ?? question.projection) !== undefined)
+  )
+    throw usageFailure(
+      '--compose prints the whole state at one time; combine it only with --until, --effective and --db.',
+    );
   if (verify && rebuild) throw usageFailure('--rebuild verifies too; leave out --verify.');
   if (rebuild && path !== undefined)
     throw usageFailure('--rebuild works only on a running agent. To check a file, use --verify.');
@@ -146,6 +154,21 @@ export const replay: Run = async (context, input) => {
     }
     const state = await source.state(question);
     notePastEnd(context, question.until, state);
+    if (input.flag('compose')) {
+      const [{ fileData, renderFile, specOf }, { replayedCluster }] = await Promise.all([
+        import('../compose/export.ts'),
+        import('../compose/replayed.ts'),
+      ]);
+      const { spec, left } = specOf(replayedCluster(state.state as object as PastState));
+      await context.output.either(fileData(spec), () =>
+        renderFile(
+          spec,
+          left.map((reason) => `${reason}.`),
+        ),
+      );
+      noteLate(context, state.late, question.effective);
+      return EXIT.success;
+    }
     // A state is a tree; YAML is the readable form of one.
     const { largeToYaml } = await import('../output/yaml-writer.ts');
     const last = state.last_change;

@@ -1,17 +1,13 @@
 /** `arctic status --at`: the incidents of a past time, from the problems that the hosts recorded. */
 import type { Static } from 'typebox';
-import { collect } from '../../projections/verdict/collect.ts';
-import { storyOf } from '../../projections/verdict/merge.ts';
+import { distance } from '../../projections/verdict/spans.ts';
 import type { StatusThen } from '../../src/api/schemas/members.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
 import type { Context } from '../context.ts';
 import { usageFailure } from '../failure.ts';
-import type { HubReplies } from '../members/hubs.ts';
-import type { Reply } from '../members/members.ts';
-import { ONE_HOST, pastSource } from '../members/past.ts';
-import { type Problems, problemsIn, withIncidents } from '../members/problems.ts';
+import { ONE_HOST } from '../members/bundle.ts';
 import { checkPositions, readWholeMoment } from '../parse/moment.ts';
 import { CONSEQUENCE_INDENT, storyEntries } from '../text/incidents.ts';
 import { entry } from '../text/story.ts';
@@ -30,47 +26,34 @@ export async function statusAt(
   const client = await context.hostClient();
   if (all && !client.reachesMembers) throw usageFailure(ONE_HOST);
   await checkPositions(context, at);
-  const hubs: HubReplies = new Map();
-  const own = await problemsIn(client, client, since, at, hubs);
-  /** The replies about the asked range. The builder may ask again, from the onset of an incident. */
-  let replies: readonly Reply<unknown>[] | undefined;
-  const problemsOf = new Map<string, Problems>();
-  const source = pastSource(client, {
-    scope: all ? 'all' : isPosition(at) ? 'host' : undefined,
-    // The story needs the same records as `history`, because only those join with the copy of a former member.
-    async record(host, usual, range, id) {
-      if (replies) return isPosition(at) ? problemsIn(client, host, range.since, at) : usual();
-      const [problems, record] = await Promise.all([
-        host === client ? own : problemsIn(client, host, since, at, hubs),
-        isPosition(at) ? own : usual(),
-      ]);
-      problemsOf.set(id, problems);
-      return record;
-    },
-    onReplies(given) {
-      replies ??= given;
-    },
-  });
-  const evidence = await collect(source, { since, until: at, limit: 0 });
-  const story = storyOf(evidence);
-  const { roster } = evidence;
-  const members = (replies ?? []).map((one) => {
-    const problems = problemsOf.get(one.peer_id);
-    return { ...one, answer: problems ? withIncidents(one.peer_id, problems, roster) : null };
-  });
+  const isOfHost = !all && (isPosition(at) || client.forwardedTo !== undefined);
+  const query = {
+    since,
+    until: at,
+    limit: 0,
+    problems: all ? 'all' : 'host',
+    scope: isOfHost ? 'host' : undefined,
+  };
+  const past = await client.get('/v1/history/cluster', { query });
+  const { incidents, unrouted, missing, members = [] } = past;
+  const story = { incidents, unrouted, missing };
+  const own = members[0]?.answer;
 
   function describe(): string {
     const { columns, style } = context.output;
-    const [first, last] = [utcText(own.since ?? own.at), utcText(own.at)];
+    const [first, last] = [utcText(own?.since ?? past.since), utcText(own?.at ?? past.until)];
     const lines = [
-      ...storyEntries(story, { day: Date.parse(own.at), details, isPast: true }),
+      ...storyEntries(story, { day: Date.parse(past.until), details, isPast: true }),
       ...members.flatMap(({ name, answer }) =>
         !answer?.unrecorded || answer.downtimes?.length ? [] : `${name}: unknown: ${answer.unrecorded}`,
       ),
     ].map((one) =>
       typeof one === 'string' ? entry(one, columns) : entry(one.below, columns, CONSEQUENCE_INDENT),
     );
-    const subject = members.length > 1 ? `${members.length} members` : own.host;
+    const count = past.roster.members.filter(
+      (one) => distance(one, { from: past.since, until: past.until }) === 0,
+    ).length;
+    const subject = count > 1 && !past.is_of_one_host ? `${count} members` : own?.host;
     return [
       entry(`${subject} ${first === last ? `at ${last}` : `from ${first} to ${last}`}`, columns, ''),
       `${style.bold('Problems:')}${lines.length === 0 ? ' none' : ''}`,
@@ -80,9 +63,7 @@ export async function statusAt(
   }
   const complete = members.every(({ error }) => error === null);
   await context.output.either(
-    all
-      ? ({ complete, members, story } satisfies Immutable<Static<typeof StatusThen>>)
-      : { ...withIncidents(evidence.peer_id, own, roster), story },
+    all ? ({ complete, members, story } satisfies Immutable<Static<typeof StatusThen>>) : { ...own, story },
     describe,
   );
   return all && !complete ? EXIT.connection : EXIT.success;

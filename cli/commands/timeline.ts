@@ -1,7 +1,6 @@
 /** `arctic history` without an argument: the timeline of the cluster. */
 import type { Static } from 'typebox';
 import { REQUEST_MS } from '../../projections/history/site-changes.ts';
-import { collect, type Query } from '../../projections/verdict/collect.ts';
 import { listText } from '../../projections/verdict/story-text.ts';
 import { timelineOf } from '../../projections/verdict/timeline.ts';
 import type { ClusterTimeline } from '../../src/api/schemas/past.ts';
@@ -9,10 +8,8 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Immutable } from '../answers.ts';
-import type { Client } from '../client/client.ts';
 import type { Context } from '../context.ts';
 import { Failure, usageFailure } from '../failure.ts';
-import { pastSource } from '../members/past.ts';
 import { printable } from '../output/terminal.ts';
 import { findOn, type Range, readName } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
@@ -28,10 +25,6 @@ const UNMATCHED = {
   network: 'no route has ever covered',
 };
 
-/** Only changes have an author, and every member knows them, so no member is asked. */
-const collectChanges = (client: Client, query: Query) =>
-  collect({ outline: pastSource(client).outline, records: async () => new Map() }, query);
-
 /** The lines of the changes that were made after one time, and up to another. Empty if the agent has no timeline for this caller. */
 export async function changeLines(
   context: Context,
@@ -41,12 +34,11 @@ export async function changeLines(
   try {
     // A request that had begun by then must not appear with its last events.
     const since = isoTime(Math.max(0, Date.parse(after) - REQUEST_MS));
-    const collected = await collectChanges(await context.hostClient(), {
-      since,
-      until,
-      limit: DEFAULT_ENTRIES,
+    const client = await context.hostClient();
+    const outline = await client.get('/v1/history/outline', {
+      query: { since, until, limit: DEFAULT_ENTRIES },
     });
-    const { entries, is_complete } = timelineOf(collected);
+    const { entries, is_complete } = timelineOf({ ...outline, accounts: [], missing: [] });
     const lines = timelineLines(
       { entries: entries.filter(({ time }) => time > after) },
       context.output,
@@ -67,15 +59,15 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
   const [service, site, network] = FILTERS.map((name) => input.text(name));
   const client = await context.hostClient();
   const actor = await readName(context, input, 'actor', findOn(client));
-  const query = { ...range, limit, service, site, network, actor };
-  const collected =
-    actor === undefined ? await collect(pastSource(client), query) : await collectChanges(client, query);
-  const answer = timelineOf(collected, limit);
+  const scope = client.forwardedTo === undefined ? undefined : 'host';
+  const query = { ...range, limit, service, site, network, actor, scope };
+  const past = await client.get('/v1/history/cluster', { query });
+  const { entries, is_complete, missing, roster, peer_id } = past;
+  const answer = { since: past.since, until: past.until, entries, is_complete, missing };
 
   function describe(): string {
     const { columns, style } = context.output;
-    const { accounts, missing, roster, peer_id } = collected;
-    const isOneHost = accounts.length + missing.length === 1 && roster.members.length > 1;
+    const isOneHost = past.is_of_one_host && actor === undefined && roster.members.length > 1;
     const host = roster.members.find(({ id }) => id === peer_id)?.name ?? peer_id;
     const narrowed = FILTERS.flatMap((name) => (input.text(name) ? `${name} ${input.text(name)}` : []));
     const lines = timelineLines(answer, context.output, input.flag('details'));
@@ -104,7 +96,7 @@ export async function timeline(context: Context, input: Input, range: Range): Pr
     ].join('\n');
   }
   await context.output.either(answer satisfies Immutable<Static<typeof ClusterTimeline>>, describe);
-  for (const { filter, services, members } of collected.foci)
+  for (const { filter, services, members } of past.foci)
     if (services.length + members.length === 0)
       context.terminal.note(printable(`Note: ${UNMATCHED[filter]} '${input.text(filter)}'.`));
   if (!answer.is_complete)

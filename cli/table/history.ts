@@ -208,6 +208,11 @@ export const REPLAY: Group = {
           summary:
             'Show what has changed since WHEN, and the event that caused each change. The comparison ends now, or at the time given with --until.',
         },
+        {
+          name: 'compose',
+          type: 'boolean',
+          summary: "Print the configuration as a cluster.yaml, in the form of 'arctic compose export'.",
+        },
         EFFECTIVE,
         DB,
         {
@@ -228,6 +233,7 @@ export const REPLAY: Group = {
           line: 'arctic replay --until 2026-03-01T12:00:00Z --projection routes',
           says: 'the routes at that time',
         },
+        { line: 'arctic replay --until 7d --compose', says: 'the cluster.yaml of a week ago' },
         { line: 'arctic replay --diff-with 10m', says: 'the changes of the last ten minutes' },
         { line: 'arctic replay --until 08:30 --effective', says: 'the state of this host at that time' },
         {
@@ -241,6 +247,7 @@ export const REPLAY: Group = {
           { api: 'StateCompared' },
           { api: 'ReplayVerified' },
           { schema: 'FOLD_VERIFIED' },
+          { schema: 'EXPORTED' },
         ],
       },
       load: async () => (await import('../commands/replay.ts')).replay,

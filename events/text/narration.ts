@@ -100,6 +100,10 @@ export function tellEvent(
       /its history stands up to event (\d+)(?:, which had been received before)?$/,
       'its events up to number $1 stay valid',
     );
+  if (event.type === 'peer.forward_rules_set' && toldFields(change.after).size === 0)
+    return printable(
+      `forward rules of peer ${nameOf(event.entity) ?? event.entity} set to ${event.data.forward_rules}`,
+    );
   if (event.type === 'service.updated') return narrate(event, change, tellingApart(change, nameOf));
   const number = addsRoute(event) ? Number(nameOf(event.entity)) : 0;
   if (!addsRoute(event) || !(number > event.data.number)) return narrate(event, change, nameOf);

@@ -10,6 +10,9 @@ import { type DampedLog, occurredAt, openSummary, type Summary } from './flappin
 /** Only the log of a running agent has `writes`. The end of any other log is the end of its record. */
 export type RunLog = DampedLog & Pick<LogReader, 'head'> & Partial<Pick<Log, 'writes'>>;
 
+/** Marks the reader of a log whose agent is running elsewhere, such as in another thread. */
+export const RUNNING = { writes: {} as Log['writes'] };
+
 export interface Gap {
   readonly cause:
     | 'agent_crashed'

@@ -9,6 +9,7 @@ import { isChecked } from '../gate/gate.ts';
 import { addsRoute } from '../log/outline.ts';
 import { actorName, type NameOf } from '../text/describe.ts';
 import { tellEvent } from '../text/narration.ts';
+import { refetchedIn } from './refetched.ts';
 import { countOf, joinedAt, pagesOf, type Run, sinceJoining, type TimedLog, timesOf } from './two-times.ts';
 
 /** Changes that an answer names; the others are counted. */
@@ -44,9 +45,12 @@ export function* tellLate(
   // Each origin gets its share, and its newest changes are nearest to the moment.
   const share = Math.ceil(MOST_READ / Math.max(1, runs.length));
   const read = runs.map((run) => ({ ...run, after: Math.max(run.after, run.until - share) }));
-  const events: AnyEvent[] = [];
+  const [events, isRefetched] = [[] as AnyEvent[], refetchedIn(log)];
   for (const page of pagesOf(log, read)) {
-    const checked = page.map(log.check).filter(isChecked);
+    const checked = page
+      .filter((event) => !isRefetched(event))
+      .map(log.check)
+      .filter(isChecked);
     events.push(...checked.filter((event) => !event.type.startsWith('cluster.lock_') && concerns(event)));
     yield;
   }

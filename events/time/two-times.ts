@@ -3,6 +3,7 @@
  * on a host when that host's log stored it. Questions about authorship use the first time, questions about traffic and the kernel
  * the second. This module decides both, and finds the changes for which the choice matters.
  */
+
 import type { Hlc, PeerId, Position } from '../../src/vocabulary/brand.ts';
 import type { Stream } from '../../src/vocabulary/stream.ts';
 import { endOfMs, timeOf } from '../../src/vocabulary/time/hlc.ts';
@@ -10,9 +11,10 @@ import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { StoredEvent } from '../envelope.ts';
 import type { LogReader } from '../log/contract.ts';
 import { happenedAt } from './event-time.ts';
+import { lostTimes, ORDINARY_DELAY_MS, type RestoredLog, refetchedIn } from './refetched.ts';
 
 export type ChainLog = Pick<LogReader, 'chain' | 'chains'>;
-export type TimedLog = ChainLog & Pick<LogReader, 'origin' | 'recordedAt' | 'positionAt' | 'check'>;
+export type TimedLog = ChainLog & Pick<LogReader, 'origin' | 'recordedAt' | 'positionAt' | 'check' | 'pages'>;
 
 /** The time of a change that a question selects by. */
 export type Basis = 'made' | 'effect';
@@ -28,28 +30,34 @@ export function timesOf(
   return { made, effect: (event.stream === 'config' ? log.recordedAt(event.position) : undefined) ?? made };
 }
 
-/** Gossip takes milliseconds, and the pull that repairs a lost push about a second. */
-const ORDINARY_DELAY_MS = 2_000;
-
 /**
- * Dates the state of the cluster as this host had it. A change that the host inherited when it joined was in force elsewhere long
- * before, so it keeps the time of its making.
+ * Dates the state of the cluster as this host had it. A change that the host inherited when it joined, or fetched again after a
+ * restore, was in force long before. It keeps the time of its making.
  */
-export const inForceFrom = ({ made, effect }: TwoTimes, joined: number): number =>
-  made < joined ? made : effect;
+export function inForceFrom(
+  log: TimedLog,
+): (event: Pick<StoredEvent, 'stream' | 'hlc' | 'position'>) => number {
+  const [joined, isRefetched] = [joinedAt(log), refetchedIn(log)];
+  return (event) => {
+    const { made, effect } = timesOf(log, event);
+    return made < joined || isRefetched(event) ? made : effect;
+  };
+}
 
 /** Whether a list of changes should show both times of this one. */
-export const isDelayed = (times: TwoTimes, joined: number): boolean =>
-  Math.abs(inForceFrom(times, joined) - times.made) > ORDINARY_DELAY_MS;
+export const isDelayed = ({ made, effect }: TwoTimes): boolean => Math.abs(effect - made) > ORDINARY_DELAY_MS;
 
 /** The end of a moment as the events of a log carry it: a position, or a reading of the cluster clock. */
 export function upTo(
-  log: Pick<LogReader, 'positionAt'>,
+  log: RestoredLog & Pick<LogReader, 'positionAt'>,
   moment: Moment,
   basis: Basis,
 ): { readonly position: Position } | { readonly hlc: Hlc } {
   if ('position' in moment) return moment;
-  return basis === 'made' ? { hlc: endOfMs(moment.last) } : { position: log.positionAt(moment.last) };
+  const isLost = () => lostTimes(log).some(({ from, until }) => from < moment.last && moment.last < until);
+  return basis === 'made' || isLost()
+    ? { hlc: endOfMs(moment.last) }
+    : { position: log.positionAt(moment.last) };
 }
 
 /** Consecutive events of one origin's `config` chain: those after one sequence number, up to another. */

@@ -97,6 +97,24 @@ await buildScript('cli/program.ts', 'help.cjs', [
   },
 ]);
 
+// The agent's thread for questions about the past has a heap of its own, so it loads only their code.
+await build({
+  absWorkingDir: ROOT,
+  entryPoints: ['src/api/past/thread.ts'],
+  outfile: join(directory, 'cli', 'past.cjs'),
+  bundle: true,
+  format: 'cjs',
+  platform: 'node',
+  target: 'node26',
+  charset: 'ascii',
+  minifyWhitespace: true,
+  define: { ARCTIC_BUILD: JSON.stringify(BUILD), 'import.meta.url': 'BUNDLE_URL' },
+  banner: { js: `'use strict'; const BUNDLE_URL = require('node:url').pathToFileURL(__filename).href;` },
+  external: ['better-sqlite3'],
+  legalComments: 'none',
+  logLevel: 'warning',
+});
+
 const browser = await buildConsole(ROOT, directory);
 
 // For the list of components in a package.

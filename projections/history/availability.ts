@@ -1,15 +1,17 @@
 /** The availability of a site, from the outages and the records of its gateways. Pure. */
 import { isAgentEnd, problemOf } from '../../src/vocabulary/problems.ts';
+import type { RosterSite } from '../verdict/roster.ts';
 import type { ClusterIncident } from '../verdict/story.ts';
-import { overlapOf, type Stretch, stretchOf } from './service-times.ts';
+import { lengthOf, overlapOf, type Stretch, stretchOf, within, without } from './stretches.ts';
 
 /** The worst first. `possibly_down`: the time belongs to an outage, but nothing proves that the host was silent then. */
 const STATES = ['down', 'possibly_down', 'unknown', 'available'] as const;
 type State = (typeof STATES)[number];
 
 export interface HostState extends Stretch {
-  readonly peer_id: string;
   readonly state: Exclude<State, 'available'>;
+  /** `lan`: it could not deliver to its LAN. */
+  readonly cause?: 'unheard' | 'lan';
 }
 
 /** Milliseconds in each state, and the number of outages. */
@@ -18,7 +20,7 @@ export type Availability = Readonly<Record<State | 'outages', number>>;
 type Outage = Pick<ClusterIncident, 'cause' | 'site_ids' | 'from' | 'until' | 'began_by' | 'consequences'>;
 
 /** Empty for an incident that is no outage. */
-export function statesIn(outage: Outage): readonly HostState[] {
+export function statesIn(outage: Outage): readonly (HostState & { readonly peer_id: string })[] {
   const { cause, site_ids, began_by, consequences } = outage;
   const { fault, downtime, loses } = problemOf(cause);
   if (fault !== 'outage') return [];
@@ -37,8 +39,7 @@ export function statesIn(outage: Outage): readonly HostState[] {
 }
 
 /**
- * A gateway is in the worst state that any record gives it, and a site in the best state of its gateways. A site without a gateway
- * is down.
+ * A gateway is in the worst of its states, and a site in the best state of its gateways. A site without a gateway is down.
  * @param gateways the times in which each host served the site
  * @param statesOf gives the states of one host, in any order
  */
@@ -46,37 +47,38 @@ export function availabilityOf(
   life: Stretch,
   gateways: readonly (Stretch & { readonly peer_id: string })[],
   statesOf: (peer_id: string) => readonly HostState[],
-): Availability {
-  const counts = gateways.map(() => STATES.map(() => 0));
-  const edges = gateways
-    .flatMap((gateway, at) =>
-      [{ ...gateway, state: 'available' as const }, ...statesOf(gateway.peer_id)].flatMap((one) => {
-        const { from, until } = overlapOf(one, gateway, life);
-        const edge = { count: counts[at] ?? [], rank: STATES.indexOf(one.state) };
-        return from < until
-          ? [
-              { ...edge, ms: from, step: 1 },
-              { ...edge, ms: until, step: -1 },
-            ]
-          : [];
-      }),
-    )
-    .sort((a, b) => a.ms - b.ms);
-  const totals = { down: 0, possibly_down: 0, unknown: 0, available: 0, outages: 0 };
-  let [now, wasOut] = [life.from, false];
-  function advance(ms: number): void {
-    if (ms <= now) return;
-    const state =
-      STATES[Math.max(0, ...counts.map((count) => count.findIndex((open) => open > 0)))] ?? 'down';
-    const isOut = state === 'down' || state === 'possibly_down';
-    totals[state] += ms - now;
-    totals.outages += Number(isOut && !wasOut);
-    [now, wasOut] = [ms, isOut];
-  }
-  for (const { ms, count, rank, step } of edges) {
-    advance(ms);
-    count[rank] = (count[rank] ?? 0) + step;
-  }
-  advance(life.until);
-  return totals;
+) {
+  /** The times in which every gateway that serves the site has such a state. */
+  const inAll = (counts: (one: HostState) => boolean) =>
+    without([life], ...gateways.map((one) => without([one], statesOf(one.peer_id).filter(counts))));
+  const down = inAll(({ state }) => state === 'down');
+  const out = inAll(({ state }) => state !== 'unknown');
+  const lacking = inAll(() => true);
+  const unheard = inAll(({ state, cause }) => state !== 'unknown' && cause !== 'lan');
+  const worst = [down, out, lacking].findIndex((all) => all.at(-1)?.until === life.until);
+  return {
+    down: lengthOf(down),
+    possibly_down: lengthOf(out) - lengthOf(down),
+    unknown: lengthOf(lacking) - lengthOf(out),
+    available: lengthOf([life]) - lengthOf(lacking),
+    outages: out.length,
+    /** Oldest first. */
+    times: out.map(
+      (one) => ({ ...one, cause: within([one], unheard).length > 0 ? 'unheard' : 'lan' }) as const,
+    ),
+    /** At the end of `life`. */
+    state: STATES[worst] ?? 'available',
+  };
 }
+
+/** The partner of a gateway that holds the site's shared address gets no traffic, so it cannot make up for that one's LAN. */
+export const withHolders =
+  (statesOf: (peer_id: string) => readonly HostState[], site: RosterSite | undefined) =>
+  (peer_id: string): readonly HostState[] => [
+    ...statesOf(peer_id),
+    ...(site?.holders ?? []).flatMap((held) =>
+      statesOf(held.id).flatMap((one) =>
+        one.cause === 'lan' ? { ...one, ...overlapOf(one, stretchOf(held)) } : [],
+      ),
+    ),
+  ];

@@ -109,8 +109,23 @@ export function createCauses(authors: Authors, earlier: Views, later: Views) {
     return { routes, services, ends, followsSites, own, wider };
   }
 
+  /** A connection is named after its gateway and its far site, unless an operator has named it. */
+  function naming(id: string): Author | undefined {
+    const { source_peer_id: entry, connects } = later.services.get(id as ServiceId) ?? {};
+    if (entry === undefined || connects === undefined) return undefined;
+    const renamed = [entry, connects.to_site_id].filter((end) => {
+      const [was, is] = states.map(
+        (views) => views.peers.get(end as PeerId)?.name ?? views.sites().nameOf(end),
+      );
+      return was !== is;
+    });
+    const writers = present(renamed.map((end) => authors.writer([end], 'name')));
+    return authors.writer([id], 'name') ?? (writers.length > 0 ? writers.reduce(latest) : undefined);
+  }
+
   return {
     membership,
+    naming,
     /** Of a row that exists at one moment only. It begins with the last of its conditions, and ends with the first. */
     ofRow(item: ComparedItem, isMade: boolean): Author | undefined {
       const { routes, services, ends, followsSites, own, wider } = sourcesOf(item);

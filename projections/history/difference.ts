@@ -173,9 +173,14 @@ function* changesOf(
         return writer && cause ? latest(writer, cause) : cause;
       }
       const renumbered = field === 'id' || field === 'number' ? renumberer(item.id) : undefined;
+      const namer = field === 'name' ? causes.naming(item.derived?.services[0] ?? item.id) : undefined;
+      if (namer) return namer;
       if (item.derived) return renumbered ?? causes.ofField(item, field, was?.[field], is?.[field]);
       const admitted = field === 'membership' ? causes.membership(item.id) : undefined;
-      return renumbered ?? admitted ?? authors.writer(item.behind, field) ?? own;
+      // The other fields of a connection follow from the sites, and not from its last setting.
+      return (
+        renumbered ?? admitted ?? authors.writer(item.behind, field) ?? (is?.['connects'] ? undefined : own)
+      );
     }
     const written = fieldChanges(was ?? {}, is ?? {}, writerOf);
     const told =

@@ -6,14 +6,18 @@
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { ADDS_ROUTE } from '../../events/log/outline.ts';
+import { inOrderOfEffect } from '../../events/time/refetched.ts';
 import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { bitsOf, isCidr } from '../../src/vocabulary/net/cidr.ts';
-import { SITE_TYPES } from '../../src/vocabulary/sites.ts';
+import { isNarrowed, isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { RELEASE_TYPES, SITE_TYPES } from '../../src/vocabulary/sites.ts';
 import { flowsText } from '../../src/vocabulary/text/effect-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Period } from '../../src/vocabulary/time/period.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import { coverageOf } from '../desired/local-networks.ts';
+import { isPrivate } from '../desired/site-networks.ts';
 import { ALL_TRAFFIC, type Box, flowsOf } from '../effect/box.ts';
 import { BoxIndex } from '../effect/box-index.ts';
 import { effectOf, LIMITS, type Observer } from '../effect/effect.ts';
@@ -53,6 +57,7 @@ const REASONS: Readonly<Record<string, string>> = {
   'site.layout_set': 'the layout of the sites was changed',
   'site.deleted': 'a site was deleted',
 };
+const PROTECTS_FROM = '2.0.0';
 const CORRECTED = 'until it replaced a network that was probably mistyped';
 const OF_ROUTES = [...ADDS_ROUTE, 'route.updated', 'route.choice_set', 'route.deleted'];
 /** The number of flows that a period names. */
@@ -141,17 +146,16 @@ function* destinationsOf(log: ExposureLog, { entering, network }: ExposureQuesti
   };
 }
 
-/** The events of each transaction. Traffic never meets a state between two of them. */
-function* changesOf(pages: Iterable<readonly AnyEvent[]>): Generator<readonly AnyEvent[]> {
-  let change: AnyEvent[] = [];
-  for (const page of pages)
-    for (const event of page) {
-      if (change[0] !== undefined && change[0].correlation_id !== event.correlation_id) {
-        yield change;
-        change = [];
-      }
-      change.push(event);
+/** The events of each transaction, with the time of its effect. Traffic never meets a state between two of them. */
+function* changesOf(log: ExposureLog, pages: () => Iterable<readonly AnyEvent[]>) {
+  let change = { events: [] as AnyEvent[], ms: 0 };
+  for (const { event, ms } of inOrderOfEffect(log, pages)) {
+    if (change.events[0]?.correlation_id !== event.correlation_id) {
+      yield change;
+      change = { events: [], ms };
     }
+    change.events.push(event);
+  }
   yield change;
 }
 
@@ -222,8 +226,13 @@ export function* exposuresOf(
   const named = new Map<string, string>();
   const namedAtOf = ({ box }: Region) => named.get(flowsOf(box).dest_cidr);
 
-  const isBlocked = ({ box }: Region): boolean =>
-    blockOf(fold, log.origin, flowsOf(box).dest_cidr) !== undefined;
+  /** The networks that the host goes on protecting without a route (src/desired-state/protected-networks.ts). */
+  const remembered = new Set<string>();
+  function isBlocked({ box }: Region): boolean {
+    const { dest_cidr } = flowsOf(box);
+    const protects = !isOlder(fold.peers.get(log.origin)?.agent_version ?? '', PROTECTS_FROM);
+    return blockOf(fold, log.origin, dest_cidr) !== undefined || (protects && remembered.has(dest_cidr));
+  }
 
   /** A network that this gateway's site has taken over needs no route. */
   function isOwn({ box }: Region): boolean {
@@ -298,6 +307,16 @@ export function* exposuresOf(
       const on_failure = own[0]?.rules[0]?.service.on_failure;
       if (cause === undefined || on_failure === undefined) continue;
       const flows = own.map(({ region, rules }) => ({ key: rules[0]?.route.key as RouteKey, region }));
+      for (const {
+        region,
+        rules: [rule],
+      } of own) {
+        remembered.delete(flowsOf(region.box).dest_cidr);
+        if (on_failure !== 'reject') continue;
+        const { dest_cidr = null, dest_site_id } = rule?.route ?? {};
+        if (rule && dest_cidr && (dest_site_id || (isPrivate(dest_cidr) && !isNarrowed(rule.route))))
+          remembered.add(flowsOf(region.box).dest_cidr);
+      }
       const times = new Set(own.map(({ region }) => namedAtOf(region)));
       const [namedAt] = times.size === 1 ? times : [];
       const replacement =
@@ -321,7 +340,7 @@ export function* exposuresOf(
     // They have the agent's version.
     for (const page of log.pages({ entity: log.origin, types: ['peer.updated'] })) updates.push(...page);
     updates.sort((a, b) => b.position - a.position);
-    const types = new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES]);
+    const types = new Set([...stateTypes, ...SITE_TYPES, ...OF_ROUTES, ...RELEASE_TYPES]);
     if (isFew) types.delete('route.updated');
     for (const page of log.pages({ types: [...types] })) {
       const events = page.filter(
@@ -333,9 +352,14 @@ export function* exposuresOf(
     }
     yield updates.reverse();
   }
-  for (const change of changesOf(relevantPages())) {
+  for (const { events: change, ms } of changesOf(log, relevantPages)) {
     const exposes = change.some(isCause);
-    const isOfMembers = change.some(({ type }) => type.startsWith('peer.'));
+    const released = change.flatMap(({ type, data }) =>
+      RELEASE_TYPES.includes(type) && 'networks' in data ? data.networks.map(String) : [],
+    );
+    for (const cidr of released.length > 0 ? remembered : [])
+      if (released.some((one) => isWithin(cidr, one))) remembered.delete(cidr);
+    const isOfMembers = released.length > 0 || change.some(({ type }) => type.startsWith('peer.'));
     const touched =
       exposes || parts.size > 0
         ? [
@@ -350,7 +374,7 @@ export function* exposuresOf(
     const fresh =
       question.omits === 'typos' ? change.flatMap(networksIn).filter((one) => !named.has(one)) : [];
     if (first === undefined || near.size + fresh.length === 0) continue;
-    const time = isoTime(log.recordedAt(first.position) ?? 0);
+    const time = isoTime(ms);
     for (const cidr of fresh) named.set(cidr, time);
     if (near.size === 0) continue;
     if ([...near].some((key) => parts.has(key))) yield* endParts(near, time);

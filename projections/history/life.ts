@@ -12,19 +12,18 @@ import { type FieldChange, tellEvent } from '../../events/text/narration.ts';
 import { happenedAt } from '../../events/time/event-time.ts';
 import { type DampedLog, dampedOf, withoutRepeats } from '../../events/time/flapping.ts';
 import { tellLate } from '../../events/time/late-changes.ts';
-import {
-  endOf,
-  inForceFrom,
-  joinedAt,
-  lateAround,
-  lateIn,
-  startOf,
-  timesOf,
-} from '../../events/time/two-times.ts';
+import { ORDINARY_DELAY_MS, refetchedIn } from '../../events/time/refetched.ts';
+import { endOf, inForceFrom, joinedAt, lateAround, lateIn, startOf } from '../../events/time/two-times.ts';
 import { forEachOf, mapping, sorting, type Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, Position, RouteKey, ServiceId } from '../../src/vocabulary/brand.ts';
 import { familyOf, isCidr } from '../../src/vocabulary/net/cidr.ts';
-import { type Choice, choiceOf, destinationOf, isExcepted } from '../../src/vocabulary/net/route-choice.ts';
+import {
+  type Choice,
+  choiceOf,
+  destinationOf,
+  isExcepted,
+  isWithin,
+} from '../../src/vocabulary/net/route-choice.ts';
 import { setsRoutes } from '../../src/vocabulary/route-settings.ts';
 import { ALL_SITES, SITE_TYPES } from '../../src/vocabulary/sites.ts';
 import type { LateChanges } from '../../src/vocabulary/text/late-text.ts';
@@ -223,7 +222,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
           ...[...entities].map((entity) => ({ entity, stream: 'config' as const })),
         ];
   const fold = new Fold(log.claims());
-  const joined = joinedAt(log);
+  const [joined, inForce, isRefetched] = [joinedAt(log), inForceFrom(log), refetchedIn(log)];
   const periods: Period[] = [];
   const open = new Map<RouteKey, ReadonlyMap<string, Period>>();
   const reviewed = new Map<RouteKey, readonly unknown[]>();
@@ -245,6 +244,8 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       .sites()
       .all.flatMap(({ id, networks }) => networks.filter(touches).map((cidr) => `${id} ${cidr}`))
       .join();
+    const isOfSite =
+      owners !== '' && fold.sites().all.some((site) => site.networks.some((cidr) => isWithin(network, cidr)));
     for (const key of keys.flatMap((some) => [...some])) {
       // Each of hundreds of branches has a route to all sites, and few events change its way to this network.
       const route = fold.routes.get(key);
@@ -257,7 +258,9 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       if (isSame) continue;
       const before = open.get(key);
       const now = new Map<string, Period>();
-      for (const routed of pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network)))
+      // The table of sites keeps the traffic to a site from the connection to the internet.
+      const isSpared = isOfSite && route?.is_derived && route.dest_cidr !== null;
+      for (const routed of isSpared ? [] : pathsOf(fold, key, nameOf).filter((one) => leadsTo(one, network)))
         for (const path of policy.rules.length === 0
           ? [routed]
           : yield* underPolicy(fold, policy, routed, network)) {
@@ -278,7 +281,14 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
 
   const rankOf = (event: StoredEvent): number => {
     const made = happenedAt(log, event);
-    return typeof of === 'string' && made >= joined ? AFTER_ANY_TIME + event.position : made;
+    if (typeof of !== 'string' || made < joined) return made - AFTER_ANY_TIME;
+    const lost = isRefetched(event);
+    // Between the last position before the restore and the next one.
+    return lost
+      ? log.positionAt(lost.until - 1) +
+          1 -
+          (lost.until - made) / (lost.until - lost.from + 2 * ORDINARY_DELAY_MS)
+      : event.position;
   };
   const positions = yield* ranked(log, filters, matters, rankOf);
   for (const [at, position] of positions.entries()) {
@@ -296,7 +306,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     const affected = isAlone
       ? [routesOf.get(event.entity) ?? [event.entity as RouteKey]]
       : [...routesOf.values()];
-    yield* review(affected, of, { ...entry, ms: inForceFrom(timesOf(log, event), joined) });
+    yield* review(affected, of, { ...entry, ms: inForce(event) });
   }
   // The outages of a service belong to its own life, not to that of its routes and networks.
   for (const { id: entity } of typeof of === 'string' ? [] : of)

@@ -8,15 +8,13 @@ import type { HostRecord, Source } from '../verdict/collect.ts';
 import { createDirectory } from './directory.ts';
 import { contestedFields } from './explain.ts';
 import { outlineOf } from './outline.ts';
-import { foldAt } from './past.ts';
+import { changesIn, foldAt } from './past.ts';
 import { recordOf } from './record.ts';
 
 const instant = (ms: number): Span => ({ first: ms, last: ms });
 
 async function opened(log: LogReader) {
-  // Most events of a record are local, and no fold reads those.
-  const stored: LogReader['stored'] = (filter) => log.stored({ ...filter, stream: 'config' });
-  const history = { chain: log.chain, chains: log.chains, stored };
+  const history = changesIn(log);
   const { fold: views } = await foldAt(history, undefined);
   const directory = createDirectory(log, views);
   return { log, history, views, directory, nameOf: directory.nameOf };

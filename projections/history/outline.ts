@@ -26,6 +26,7 @@ import { type Contested, createRemarks } from './remarks.ts';
 import { rosterIn } from './roster.ts';
 import { impliedPages } from './service-events.ts';
 import { mayChangeSites, REQUEST_MS, type SiteChange, siteChangesIn } from './site-changes.ts';
+import { sitesAbout } from './sites-about.ts';
 
 export interface OutlineSource {
   readonly log: History & PeriodLog;
@@ -33,7 +34,7 @@ export interface OutlineSource {
   readonly views: Views;
   readonly directory: Directory;
   readonly contested: Contested;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface OutlineQuestion {
@@ -46,6 +47,8 @@ export interface OutlineQuestion {
   readonly network?: Cidr | undefined;
   /** The ID or name of a credential or peer, or a kind of actor. */
   readonly actor?: string | undefined;
+  /** The range begins no earlier, ms since the epoch. */
+  readonly earliest?: number;
 }
 
 const DAY_MS = 86_400_000;
@@ -103,7 +106,7 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
     const own = [...new Set(members.flatMap(({ site_id }) => site_id ?? []))];
     for (const network of own.flatMap((id) => views.sites().get(id)?.networks ?? []))
       for (const key of await inSlices(rulesAbout(log, network, new Set(own)), signal)) all.add(key);
-    const causes = new Set<number>();
+    const causes = new Set((await inSlices(sitesAbout(log, new Set(ids)), signal)).changes);
     for await (const { entity, position } of eachEvent(impliedPages(log, {})))
       if (all.has(entity)) causes.add(position);
     add(
@@ -275,7 +278,10 @@ export async function outlineOf(source: OutlineSource, question: OutlineQuestion
   const end = gapBetween(log, lastBoundary(log, log.head), undefined);
   // The log of a stopped agent says that it was down from then on.
   const recorded = end?.cause === 'log_ended' ? Math.min(asked, end.from) : asked;
-  const first = Math.max(0, question.since ? pointOf(log, question.since, 'first').ms : recorded - DAY_MS);
+  const first = Math.max(
+    question.earliest ?? 0,
+    question.since ? pointOf(log, question.since, 'first').ms : recorded - DAY_MS,
+  );
   const last = first > recorded ? asked : recorded;
   const range = { since: isoTime(first), until: isoTime(last) };
   const roster = await inSlices(rosterIn(log, views, directory.nameOf, range), signal);

@@ -1,6 +1,6 @@
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
-import type { ReadFilter } from '../../events/log/contract.ts';
+import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
 import { type ChainLog, lastOfChain, pagesOf, type Run } from '../../events/time/two-times.ts';
 import { inSlices, type Work } from '../../src/scheduling/slices.ts';
 import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
@@ -21,6 +21,13 @@ export interface EventSource extends ChainLog {
   /** Like `foldAt`, but questions about the same moment share the result. They must not change it. */
   at?(moment: Moment): Promise<Past>;
 }
+
+/** Most events of a log are local, and no fold reads those. The positions of its states are those of their last changes. */
+export const changesIn = (log: Pick<LogReader, 'chain' | 'chains' | 'stored'>): EventSource => ({
+  chain: log.chain,
+  chains: log.chains,
+  stored: (filter) => log.stored({ ...filter, stream: 'config' }),
+});
 
 export interface FoldOptions {
   readonly trusts?: Trusts | undefined;

@@ -2,7 +2,7 @@
 
 import type { NameOf } from '../../events/text/describe.ts';
 import { gapAt, lastBoundary } from '../../events/time/gaps.ts';
-import { isDrift } from '../../src/vocabulary/text/deviation-text.ts';
+import { isOfRules } from '../../src/vocabulary/text/deviation-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import { CAUSES } from '../../src/vocabulary/time/period.ts';
@@ -92,7 +92,7 @@ export function* trafficDrift(log: EpisodeLog, nameOf: NameOf, range: EpisodeQue
   yield* eachEpisode(
     log,
     range,
-    (episode) => episode.traffic && isDrift(episode.traffic) && episodes.push(episode),
+    (episode) => episode.traffic && isOfRules(episode.traffic) && episodes.push(episode),
   );
   return episodes
     .sort((a, b) => Date.parse(b.since) - Date.parse(a.since))

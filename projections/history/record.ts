@@ -6,6 +6,7 @@ import { happenedAt } from '../../events/time/event-time.ts';
 import { CALM_MS, surroundings } from '../../events/time/flapping.ts';
 import { inSlices, sorting, type Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, Position } from '../../src/vocabulary/brand.ts';
+import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { driftText } from '../../src/vocabulary/text/repair-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
@@ -107,18 +108,20 @@ export async function recordOf(source: HubSource, { networks = [], network, ...r
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const read = await work(usesAndPeriods(log, { ...range, network }));
-  const { uses, periods } = await hubPeriods(source, {
+  const { periods } = await hubPeriods(source, {
     ...range,
     // The hubs' periods concern every network.
     known:
       network === undefined ? { uses: read.uses, ...(await work(read.periodsWith(undefined))) } : undefined,
-    wants: () => true,
+    // A branch's route to all sites would repeat each outage for every branch. The hub's own connection to the site has it.
+    wants: ({ id }) =>
+      !source.views.routes.ofService(id).some(({ dest_site_id }) => dest_site_id === ALL_SITES),
     traffic: undefined,
     local: { id: log.origin, networks },
   });
   return {
     ...(await work(recordedProblems(log, nameOf, range, await work(read.periodsWith('possible'))))),
-    hubs: { uses, periods },
+    hubs: { uses: read.uses, periods },
     notes: [...(await work(settingNotes(log, first, last))), ...(await work(driftNotes(log, first, last)))],
   };
 }

@@ -4,7 +4,7 @@ import type { StoredEvent } from '../../events/envelope.ts';
 import { isChecked } from '../../events/gate/gate.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { NameOf } from '../../events/text/describe.ts';
-import { isDelayed, joinedAt, type TimedLog, timesOf } from '../../events/time/two-times.ts';
+import { inForceFrom, isDelayed, type TimedLog, timesOf } from '../../events/time/two-times.ts';
 import type { EventId, Position } from '../../src/vocabulary/brand.ts';
 import { SETS_PEER } from '../../src/vocabulary/peer-settings.ts';
 import { WRITE_OUTCOMES } from '../../src/vocabulary/reasons/conflict.ts';
@@ -59,7 +59,7 @@ const overriddenLater =
 
 /** For one answer: the result keeps the events that it has read. */
 export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
-  let joined: number | undefined;
+  let inForce: ReturnType<typeof inForceFrom> | undefined;
   /** One delete may have won over many. */
   const winners = new Map<EventId, EventSummary | null>();
 
@@ -74,9 +74,9 @@ export function createRemarks(log: RemarkedLog, nameOf: NameOf) {
   function delay(event: StoredEvent): Pick<StoryRemarks, 'effective_at'> {
     if (event.stream === 'local') return {};
     const times = timesOf(log, event);
-    if (!isDelayed(times, 0)) return {};
-    joined ??= joinedAt(log);
-    return isDelayed(times, joined) ? { effective_at: isoTime(times.effect) } : {};
+    if (!isDelayed(times)) return {};
+    inForce ??= inForceFrom(log);
+    return inForce(event) === times.effect ? { effective_at: isoTime(times.effect) } : {};
   }
 
   function rivals(event: StoredEvent) {

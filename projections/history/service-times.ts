@@ -6,16 +6,11 @@
 import { causeText, fateText } from '../../src/vocabulary/time/period.ts';
 import type { Roster } from '../verdict/roster.ts';
 import type { AuditedPeriod } from './audited-period.ts';
+import { overlapOf, type Stretch, stretchOf } from './stretches.ts';
 
 /** The gravest first: it counts where two of them overlap. */
 const TRAFFIC = ['plaintext', 'unknown', 'rejected', 'failed', 'encrypted'] as const;
 export type Traffic = (typeof TRAFFIC)[number];
-
-/** Milliseconds since the epoch; `until` is not part of it. */
-export interface Stretch {
-  readonly from: number;
-  readonly until: number;
-}
 
 export interface Claim extends Stretch {
   readonly service_id: string;
@@ -31,6 +26,8 @@ export interface Claim extends Stretch {
   readonly text: string;
   /** Of unknown traffic: the other events of the record show a bypass. */
   readonly hidesBypass?: true;
+  /** Of counted plaintext. `since` is the start of the count, and `isPartial` says that its end is not on record. */
+  readonly count?: { readonly packets: number; readonly since: string; readonly isPartial: boolean };
   /** The networks that have lost their route, and the time of that change. */
   readonly lost?: { readonly networks: readonly string[]; readonly ms: number };
 }
@@ -55,22 +52,17 @@ export function claimOf(peer_id: string, period: AuditedPeriod, end: number): Cl
     ...{ from: Date.parse(period.from), until: Math.min(end, period.until ? Date.parse(period.until) : end) },
     is_partial: protocols !== 'all' || tcp_only === true || basis !== 'state',
     ...(hidesBypass && { hidesBypass }),
+    ...(counted &&
+      traffic === 'direct' && {
+        count: {
+          packets: counted.count,
+          since: period.from,
+          isPartial: period.detail?.startsWith('at least') === true,
+        },
+      }),
     ...(destinations && { lost: { networks: destinations, ms: Date.parse(period.from) } }),
   };
 }
-
-export const stretchOf = (span: {
-  readonly from: string | null;
-  readonly until?: string | null;
-}): Stretch => ({
-  from: span.from ? Date.parse(span.from) : 0,
-  until: span.until ? Date.parse(span.until) : Number.POSITIVE_INFINITY,
-});
-
-export const overlapOf = (...all: readonly Stretch[]): Stretch => ({
-  from: Math.max(...all.map(({ from }) => from)),
-  until: Math.min(...all.map(({ until }) => until)),
-});
 
 /** The order in which claims hide each other. The lowest rank counts. */
 type Ranking = (claim: Claim) => number;
@@ -164,6 +156,10 @@ export function serviceTimes(roster: Roster, range: Stretch, claims: readonly Cl
 /** The same by the rules of 1.10, with which its bundles still verify: the gravest claim counts, even if it is partial. */
 export const releasedTimes = (roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] =>
   statesOf(termsOf(roster, range, claims), (open) => best(open, byTraffic));
+
+/** The agent's rules were in place, and counted every packet that left. So the claim itself adds nothing to that count. */
+export const isWatched = ({ basis, cause }: Claim): boolean =>
+  basis === 'state' && ['exit_down', 'tunnel_blocked', 'standby_only'].includes(cause);
 
 export const evidenceOf = ({ basis }: Claim) => (basis === 'count' ? 'counted' : 'possible');
 

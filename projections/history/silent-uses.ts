@@ -6,8 +6,9 @@ import { spanIndex } from '../verdict/span-index.ts';
 import { PROMPT_MS } from '../verdict/spans.ts';
 import { pointOf } from './episodes.ts';
 import type { PeriodLog } from './periods.ts';
-import { type Claim, overlapOf, stretchOf } from './service-times.ts';
+import type { Claim } from './service-times.ts';
 import { silencesIn } from './silences.ts';
+import { overlapOf, stretchOf } from './stretches.ts';
 
 export function* silentUses(
   log: PeriodLog,

@@ -1,9 +1,10 @@
 import type { LogReader } from '../../events/log/contract.ts';
 import type { Work } from '../../src/scheduling/slices.ts';
+import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
 
 /**
  * The sites that have ever had one of these gateways, or a network that passes this test. `changes` are the positions of the events
- * that gave a site such a network, or took it away.
+ * that gave a site such a network or took it away, or that changed the place of such a gateway's site in the layout.
  */
 export function* sitesAbout(
   log: Pick<LogReader, 'pages'>,
@@ -30,5 +31,15 @@ export function* sitesAbout(
     }
     yield;
   }
+  for (const page of typeof asked === 'function' || sites.size === 0
+    ? []
+    : log.pages({ types: LAYOUT_TYPES }))
+    for (const { data, position } of page)
+      if (
+        Object.values(data)
+          .flat()
+          .some((id) => sites.has(String(id)))
+      )
+        changes.push(position);
   return { sites, changes };
 }

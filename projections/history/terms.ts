@@ -10,13 +10,15 @@ import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { internetOnlyRule } from '../access/internet.ts';
 import { KEEP_BRANCHES_APART } from '../access/policy.ts';
 import { Fold } from '../fold.ts';
-import type { Stretch } from './service-times.ts';
+import { compareStamps } from '../folds/stamp.ts';
+import type { Stretch } from './stretches.ts';
 
 /** A value, the time in which it held, and the event that set it. */
 export interface Term<Value> extends Stretch {
   readonly key: string;
   readonly value: Value;
   readonly event: StoredEvent;
+  readonly endedBy?: StoredEvent;
 }
 
 /** `source` and `destination` are each a network or the ID of a site. Null matches any address. */
@@ -47,14 +49,14 @@ export interface Terms {
 }
 
 function createTracker<Value>() {
-  const all: (Term<Value> & { until: number })[] = [];
+  const all: Term<Value>[] = [];
   const open = new Map<string, { readonly term: (typeof all)[number]; readonly text: string }>();
-  /** Undefined ends the term. An event that arrives late cannot end a term before its start. */
+  /** Undefined ends the term. */
   function set(key: string, value: Value | undefined, event: StoredEvent): void {
     const [last, text] = [open.get(key), JSON.stringify(value)];
     if (last?.text === text) return;
-    const from = Math.max(timeOf(event.hlc), last?.term.from ?? 0);
-    if (last) last.term.until = from;
+    const from = timeOf(event.hlc);
+    if (last) Object.assign(last.term, { until: from, endedBy: event });
     if (value === undefined) return void open.delete(key);
     const term = { key, value, event, from, until: Number.POSITIVE_INFINITY };
     all.push(term);
@@ -129,7 +131,10 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
   let connections = fold.connections();
   function endRequest(): void {
     const [was, cause] = [connections, ofSites];
-    if (cause !== undefined) connections = fold.connections();
+    if (cause !== undefined) {
+      connections = fold.connections();
+      followSites(cause);
+    }
     for (const [id, one] of cause ? [...was.byId, ...connections.byId] : [])
       for (const { key } of was.byId.get(id) === connections.byId.get(id)
         ? []
@@ -139,20 +144,18 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
     for (const [key, event] of touched) followRoute(key, event);
     touched.clear();
   }
-  for (const page of log.stored({ stream: 'config' }))
-    for (const event of page) {
-      const { type, entity, correlation_id } = event;
-      if (correlation_id !== request) endRequest();
-      request = correlation_id;
-      if (endsRoutes(event))
-        for (const { key } of fold.routes.ofService(entity as ServiceId)) touched.set(key, event);
-      fold.apply(event);
-      if (entity.startsWith('rte_')) touched.set(entity as RouteKey, event);
-      if (OF_SITES.test(type)) followSites(event);
-      if (OF_SITES.test(type) || (type === 'service.connection_set' && ofSites === undefined))
-        ofSites = event;
-      if (type.startsWith('access.rule_')) followRule(event);
-    }
+  // The order of the log differs from host to host, and changes with a restore.
+  for (const event of [...log.stored({ stream: 'config' })].flat().sort(compareStamps)) {
+    const { type, entity, correlation_id } = event;
+    if (correlation_id !== request) endRequest();
+    request = correlation_id;
+    if (endsRoutes(event))
+      for (const { key } of fold.routes.ofService(entity as ServiceId)) touched.set(key, event);
+    fold.apply(event);
+    if (entity.startsWith('rte_')) touched.set(entity as RouteKey, event);
+    if (OF_SITES.test(type) || (type === 'service.connection_set' && ofSites === undefined)) ofSites = event;
+    if (type.startsWith('access.rule_')) followRule(event);
+  }
   endRequest();
   return {
     ...{ sites: sites.all, hosts: hosts.all, networks: networks.all },

@@ -76,7 +76,8 @@ export interface Collected extends Evidence, Omit<Outline, 'roster'> {
   readonly since: string;
 }
 
-export async function collect(source: Source, query: Query): Promise<Collected> {
+/** @param earliest no record is read from before this time, ms since the epoch */
+export async function collect(source: Source, query: Query, earliest = 0): Promise<Collected> {
   const outline = await source.outline(query);
   const { peer_id, since, until } = outline;
   const range: Span = { from: since, until };
@@ -108,8 +109,8 @@ export async function collect(source: Source, query: Query): Promise<Collected> 
       from !== null && services.length > 0 ? Math.min(ms, Date.parse(from) - MAX_ONSET_MS) : ms,
     Date.parse(since),
   );
-  if (onset >= Date.parse(since)) return evidence;
-  const wider = { since: new Date(Math.max(0, onset)).toISOString(), until };
+  if (Math.max(earliest, onset) >= Date.parse(since)) return evidence;
+  const wider = { since: new Date(Math.max(earliest, onset)).toISOString(), until };
   const { roster } = await source.outline({ ...wider, limit: 0 });
   const answering = members.filter(({ id }) => typeof first.get(id) === 'object');
   const again = await source.records(answering, { ...wider, network }, outline);

@@ -118,12 +118,12 @@ export function timelineOf(
       details: [...new Set(consequences.map(({ host, text }) => `on ${host}: ${text}`))],
     };
   }
-  /** A standing warning about a host's settings belongs to the time at which it began, and so does a blocked network. */
+  /** A standing warning about a host's settings belongs to the time at which it began. A network that an operator has blocked is no fault. */
   function isNews(one: Merged): boolean {
     const { severity, cause, from, services } = one.incident;
     if (severity === 'info') return isAgentEnd(cause);
-    const isGrave = isUnrouted(one.incident) ? isLeak(one) : severity === 'critical' || services.length > 0;
-    return isGrave || (from ?? '') >= since;
+    if (isUnrouted(one.incident)) return isLeak(one);
+    return severity === 'critical' || services.length > 0 || (from ?? '') >= since;
   }
 
   /** Drift at an end of a service may affect it. An incident says which services it affects. */

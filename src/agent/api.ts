@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { join } from 'node:path';
 import { Agent as HttpAgent, Pool } from 'undici';
 import { rejectingServices } from '../../projections/verdict/facts.ts';
 import { overTls } from '../api/auth/over-tls.ts';
@@ -100,6 +101,8 @@ export function wireApi(
     },
     logger,
   );
+  const pastThread = platform.createPastThread(join(settings.dataDir, 'arctic.db'), clock);
+  undo.add('questions about the past', () => pastThread?.stop());
   const api = createApi(
     {
       host: settings.apiBind,
@@ -130,6 +133,7 @@ export function wireApi(
       isAdvertised: settings.advertiseAddress !== undefined,
       peerSide: gossip,
       copies,
+      pastThread,
       isHeld: (socket) => held?.isServed(socket) === true,
       serviceClientOf: (socket) => engine.clientOf(descriptorOf(socket)),
       acceptLink: (socket, hello) => engine.acceptLink(descriptorOf(socket), hello),

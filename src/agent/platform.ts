@@ -19,6 +19,7 @@ import { systemClock, systemRandom } from '../vocabulary/clock.ts';
 import { watchCertificate } from './certificate.ts';
 import { holdGapTable } from './gap-keeper.ts';
 import { boundHeapGrowth } from './heap.ts';
+import { createPastThread } from './past-thread.ts';
 import { measureProcess } from './process-metrics.ts';
 
 export const LINUX = {
@@ -29,6 +30,7 @@ export const LINUX = {
   hostFacts,
   freeBytes,
   openDatabase,
+  createPastThread,
   measureProcess,
   boundHeapGrowth,
 

@@ -25,6 +25,7 @@ import type { Refusals } from './auth/refusals.ts';
 import type { Revocations } from './auth/revocations.ts';
 import { expectedOf, fenceOf, givenReason, idempotencyOf } from './http/preconditions.ts';
 import type { HeldBytes } from './limits/held-bytes.ts';
+import type { AskPast } from './past/questions.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 
 /** Who sent a request, settled before its body is read. */
@@ -69,6 +70,7 @@ export interface ApiContext extends ApiDeps {
   readonly options: ApiOptions;
   readonly views: Views;
   readonly directory: Directory;
+  readonly askPast: AskPast;
   readonly tokens: Tokens;
   readonly revocations: Revocations;
   /** The one that the API serves now. */
@@ -81,7 +83,7 @@ export interface ApiContext extends ApiDeps {
 }
 
 /** All that the questions about the past need. A copied database has it too (offline.ts). */
-export interface LogContext extends Pick<ApiContext, 'clock' | 'views' | 'directory'> {
+export interface LogContext extends Pick<ApiContext, 'clock' | 'views' | 'directory' | 'askPast'> {
   readonly log: LogReader & Pick<Log, 'indexed'>;
   readonly projections: Pick<Projections, 'history' | 'explainConflict' | 'contestedFields'>;
 }

@@ -1,4 +1,5 @@
 /** The API's questions about the past, answered from a database without an agent. Nothing listens, and nothing is written. */
+
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import Fastify from 'fastify';
 import type { LogReader } from '../../events/log/contract.ts';
@@ -18,6 +19,7 @@ import { questionEndpoints } from './handlers/questions.ts';
 import { whichEndpoints } from './handlers/which.ts';
 import { errorBody } from './http/error-answers.ts';
 import { validatorCompiler } from './http/validation.ts';
+import { askingHere } from './past/questions.ts';
 
 export interface OfflineApi {
   readonly host: string;
@@ -29,23 +31,38 @@ export interface OfflineApi {
   close(): Promise<void>;
 }
 
+/** Gives the database of another member of a bundle, or rejects with the reason. */
+type Members = (peerId: string) => Promise<string>;
+
 /** Folds the whole log first. Throws LogError. */
-export const openOfflineApi = async (path: string, clock: Clock): Promise<OfflineApi> =>
-  offlineApiOn(openLogReader({ path }), clock);
+export const openOfflineApi = async (path: string, clock: Clock, members?: Members): Promise<OfflineApi> =>
+  offlineApiOn(openLogReader({ path }), clock, members);
 
 /** The same for an open log, which the API closes. */
-export async function offlineApiOn(reader: LogReader, clock: Clock): Promise<OfflineApi> {
+export async function offlineApiOn(reader: LogReader, clock: Clock, members?: Members): Promise<OfflineApi> {
   // An agent may be writing to the file, so the head is read once.
   const log = { ...reader, indexed: async () => {} };
   const { fold: views } = await foldAt(log, { position: log.head }).catch((error: unknown) => {
     reader.close();
     throw error;
   });
+  const others = new Map<string, Promise<LogReader | string>>();
+  const open = (id: string) =>
+    members?.(id).then(
+      (path) => openLogReader({ path }),
+      (error: Error) => error.message,
+    ) ?? Promise.resolve('');
+  const directory = createDirectory(log, views);
   const context: LogContext = {
     log,
     views,
     clock,
-    directory: createDirectory(log, views),
+    directory,
+    askPast: askingHere(() => ({
+      ...{ log, views, directory, history: log, now: clock.now(), networks: [] },
+      contested: (event) => contestedFields(views, event),
+      logOf: members && ((id) => others.getOrInsertComputed(id, open)),
+    })),
     projections: {
       history: log,
       explainConflict: (event) => explainConflict(views, event),
@@ -82,6 +99,10 @@ export async function offlineApiOn(reader: LogReader, clock: Clock): Promise<Off
       if (fault !== undefined) throw fault;
       return { status: statusCode, text: body };
     },
-    close: () => app.close().finally(() => reader.close()),
+    async close() {
+      await app.close();
+      for (const one of [reader, ...(await Promise.all(others.values()))])
+        if (typeof one === 'object') one.close();
+    },
   };
 }

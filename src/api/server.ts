@@ -69,6 +69,7 @@ import { createPacing } from './limits/pacing.ts';
 import { limitStrangers, type Strangers } from './limits/strangers.ts';
 import { type Described, openApiEndpoints } from './openapi/document.ts';
 import { createOwnChanges } from './own-changes.ts';
+import { askingAgent } from './past/agent.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
 import { operationOf } from './schemas/operations.ts';
 import { stateEndpoints } from './state/endpoint.ts';
@@ -114,11 +115,13 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
   const { clock, ids, logger, log, identity, executor, projections } = deps;
   const { views } = projections;
   let certificate = new X509Certificate(options.tls.cert);
+  const directory = createDirectory(log, views);
   const context: ApiContext = {
     ...deps,
     options,
     views,
-    directory: createDirectory(log, views),
+    directory,
+    askPast: askingAgent(deps, directory),
     tokens: createTokens({
       identity,
       clock,

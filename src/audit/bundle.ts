@@ -4,7 +4,9 @@ import { Value } from 'typebox/value';
 import { PeerIdField, TimestampField } from '../../events/catalogue/fields.ts';
 import { parseBounded } from '../vocabulary/json-limits.ts';
 
-export const BUNDLE_FORMAT = 'arctic-bundle/3';
+export const BUNDLE_FORMAT = 'arctic-bundle/4';
+/** Of 1.11. It inferred the availability and the plaintext of the sites. */
+export const THIRD_FORMAT = 'arctic-bundle/3';
 /** Of 1.10. Its report has no figures by site. */
 export const SECOND_FORMAT = 'arctic-bundle/2';
 /** Of 1.9. It has no copies, and of the report only `report.csv`. */
@@ -51,7 +53,7 @@ const FirstIndex = Type.Object({
 });
 const Index = Type.Object({
   ...FirstIndex.properties,
-  format: Type.Enum([SECOND_FORMAT, BUNDLE_FORMAT]),
+  format: Type.Enum([SECOND_FORMAT, THIRD_FORMAT, BUNDLE_FORMAT]),
   /** The version of the program that computed the report. */
   written_by: Type.String({ pattern: '^\\d{1,6}\\.\\d{1,6}\\.\\d{1,6}[\\w.+-]{0,40}$' }),
   /** The records that a full member has kept (copy-file.ts). */

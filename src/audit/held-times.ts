@@ -48,7 +48,10 @@ export function heldEventsOf(page: Page, held: HeldPage): readonly HeldEvents[] 
 }
 
 /** A true correction brings a time closer to the holder's. The two clocks may differ, so the time need not reach it. */
-export function refutes({ reading, earliest, latest }: HeldEvents, correctionMs: number): boolean {
+export function refutes(
+  { reading, earliest, latest }: Pick<HeldEvents, 'reading' | 'earliest' | 'latest'>,
+  correctionMs: number,
+): boolean {
   const errorOf = (ms: number): number => Math.max(0, earliest - ms, ms - latest);
   return errorOf(reading + correctionMs) > errorOf(reading) + MAX_DELAY_MS;
 }

@@ -41,6 +41,9 @@ export const lengthOf = (from: string, until: string | null): string =>
 
 export const note = (text: Content): Html => html`<div class="note">${text}</div>`;
 export const short = (text: Content): Html => html`<td class="short">${text}</td>`;
+export const numberHead = (text: string): Html => html`<th class="number">${text}</th>`;
+export const number = (text: Content, style = ''): Html => html`<td class="number ${style}">${text}</td>`;
+export const length = (ms: number): string => (ms === 0 ? '0' : lengthText(ms));
 
 export function table(columns: readonly (string | Html)[], rows: readonly Html[], empty: string): Html {
   if (rows.length === 0) return html`<p>${empty}</p>`;

@@ -50,11 +50,11 @@ export function standIn(
 }
 
 /** Without the events that the damper still holds, a record ends with its last summary. */
-function createFlappingWatch() {
+export function createFlappingWatch() {
   const flapping = new Set<unknown>();
   let lastAt = 0;
   return {
-    take({ body: { type, stream, data }, recordedAt }: Held): void {
+    take({ body: { type, stream, data }, recordedAt }: Pick<Held, 'body' | 'recordedAt'>): void {
       if (stream !== 'local') return;
       if (type === 'agent.started') flapping.clear();
       if (type === 'flapping.summarised' || (type === 'flapping.started' && flapping.size === 0))

@@ -1,18 +1,27 @@
 /** The first sections of `report.html`, which answer by site. A change of the output needs a new format (report-page.ts). */
+
 import { INTERNET_ONLY } from '../vocabulary/access.ts';
-import { type Content, type Html, html, lengthText, note, short, table, timeText } from './html.ts';
+import {
+  type Content,
+  type Html,
+  html,
+  length,
+  lengthText,
+  note,
+  number,
+  numberHead,
+  short,
+  table,
+  timeText,
+} from './html.ts';
 import type { Opening, ReportSummary } from './summary.ts';
+import { INFERRED_SITES, inferredReadable } from './third-format.ts';
 
 type Site = Opening['sites'][number];
 
 /** Rounded down, so that only a site without any outage has 100. */
 export const percentText = (part: number, whole: number): string =>
   (Math.floor((part / whole) * 100_000 + 1e-9) / 1_000).toFixed(3);
-
-const numberHead = (text: string): Html => html`<th class="number">${text}</th>`;
-const number = (text: Content, style = ''): Html => html`<td class="number ${style}">${text}</td>`;
-const length = (ms: number): string => (ms === 0 ? '0' : lengthText(ms));
-const namesOf = (names: readonly string[]): string => [...new Set(names)].join(', ');
 
 function partText({ from, until }: Pick<Site, 'from' | 'until'>): string {
   return [from && `from ${timeText(from)}`, until && `until ${timeText(until)}`].filter(Boolean).join(' ');
@@ -52,41 +61,73 @@ function siteRow(site: Site): Html {
   return html`<th class="name">${name}${remarks.map((one) => one !== '' && note(one))}</th><td>${networks}</td>${cells}`;
 }
 
-function sites({ sites: all }: Opening): Html {
+const SITES_NOTE = html`<p class="note">Down: the site's agent did not run, no running member heard it, or it could not deliver to its LAN. A dead link with a working detour is no outage.
+Two bounds are given if an outage began while the site was idle. Unknown: no record covers the time, so it does not count as available. The file availability.csv has the same figures.</p>`;
+
+function sites({ sites: all, matrix }: Opening): Html {
   const heads = ['Outages', 'Down', 'Unknown', 'Available'].map(numberHead);
   return html`<h2>How available was each site?</h2>
 ${table(['Site', 'Networks', ...heads], all.map(siteRow), 'No site existed in this period.')}
-<p class="note">Down: none of the site's gateways was heard. An outage of a hub counts only for the hub. Two bounds are given if the start of an outage, or the site at fault, is not
-known. Unknown: no record covers the time, so it does not count as available. The file availability.csv has the same figures.</p>`;
+${matrix ? SITES_NOTE : INFERRED_SITES}`;
 }
 
-function readable({ readable: pairs }: Opening, { services }: ReportSummary): Html {
+function readable({ readable: pairs }: Opening): Html {
   const end = (sites: Opening['readable'][number]['to']): Html =>
-    html`<th class="name">${sites.map(({ name }) => name).join(', ')}</th>`;
-  const rows = pairs.map(
-    ({ from, to, ms, counted_ms, causes }) =>
-      html`${end([from])}${end(to)}${number(length(counted_ms), counted_ms > 0 ? 'alarm' : '')}${number(length(ms - counted_ms), ms > counted_ms ? 'caution' : '')}<td>${causes.map(note)}</td>`,
-  );
-  const unknown = namesOf(services.filter((one) => one.unknown.ms > 0).flatMap(({ entries }) => entries));
-  const heads = ['From', 'To', numberHead('Counted'), numberHead('Possible'), 'Cause'];
-  const finding = pairs.some(({ counted_ms }) => counted_ms > 0)
-    ? html`<span class="alarm">Yes.</span> A gateway counted unencrypted packets.`
-    : html`<span class="caution">Possibly.</span> Some traffic would not have been encrypted, but no gateway counted such packets.`;
+    html`<th class="name">${namesText(sites.map(({ name }) => name))}</th>`;
+  const rows = pairs.map(({ from, to, packets = 0, is_at_least, unwatched_ms = 0, causes }) => {
+    const counted = number(`${is_at_least ? 'at least ' : ''}${packets}`, packets > 0 ? 'alarm' : '');
+    return html`${end([from])}${end(to)}${counted}${number(length(unwatched_ms), unwatched_ms > 0 ? 'caution' : '')}<td>${causes.map(note)}</td>`;
+  });
+  const total = pairs.reduce((sum, { packets = 0 }) => sum + packets, 0);
+  const finding =
+    total > 0
+      ? html`<span class="alarm">Yes.</span> The gateways counted ${String(total)} unencrypted ${total === 1 ? 'packet' : 'packets'}.`
+      : html`The gateways counted no unencrypted packet, <span class="caution">but no counter watched the times below.</span>`;
+  const heads = ['From', 'To', numberHead('Packets'), numberHead('Not watched'), 'Cause'];
   return html`<h2>Was traffic between two sites readable?</h2>
-${rows.length > 0 && html`<p>${finding} No record shows readable traffic between any others.</p>\n`}${table(heads, rows, 'No. No record shows unencrypted traffic between any two sites.')}
-${rows.length > 0 && html`<p class="note">Counted: a gateway saw unencrypted packets in this time. Possible: any affected traffic bypassed Arctic, but no count proves that there was some. Gateways do not count the packets for a network without a route. For traffic through a hub, a count appears only in the row of the hub and the branch.</p>\n`}${unknown !== '' && html`<p><span class="caution">For a part of the period, no record proves what happened to the traffic of ${unknown}.</span> See Unknown under Services.</p>`}`;
+${rows.length > 0 && html`<p>${finding}</p>\n`}${table(heads, rows, 'No. The gateways counted no unencrypted packet, and at any other time their rules blocked the traffic.')}
+${rows.length > 0 && html`<p class="note">Packets: those that left a gateway unencrypted for a network that Arctic carries. A count that began before the period, or ended after it, is given whole. Not watched: such packets could have left uncounted, or no record covers the time. Traffic through a hub appears in the row of the hub and the branch.</p>`}`;
 }
 
-function grantCells({ from, until, author, invited, reason }: Opening['rules' | 'routes'][number]): Html {
+const MAX_NAMES = 6;
+const namesText = (names: readonly string[]): string =>
+  names.length > MAX_NAMES
+    ? `${names.slice(0, MAX_NAMES - 1).join(', ')} and ${names.length - MAX_NAMES + 1} more`
+    : names.join(', ');
+
+const REACH = { all: 'yes', part: 'partly', none: 'no' } as const;
+
+function reach({ groups, has_internet, cells }: NonNullable<Opening['matrix']>): Html {
+  const heads = [...groups.map(namesText), ...(has_internet ? ['internet through the hub'] : [])];
+  const rows = groups.map(
+    (names, at) =>
+      html`<th class="name">${namesText(names)}</th>${(cells[at] ?? []).map((cell) => html`<td class="${cell === 'none' ? 'note' : cell === 'part' ? 'caution' : ''}">${cell && REACH[cell]}</td>`)}`,
+  );
+  return html`<div style="overflow-x: auto">${table(['From, to', ...heads.map((one) => html`<th style="white-space: normal">${one}</th>`)], rows, '')}</div>
+<p class="note">The clients of each row could open connections to these sites at the end of the period. Partly: a rule or a route below admits only some clients, networks or ports.</p>
+`;
+}
+
+function grantCells({
+  from,
+  until,
+  author,
+  invited,
+  reason,
+  withdrawn,
+}: Opening['rules' | 'routes'][number]): Html {
+  const end =
+    withdrawn !== undefined &&
+    html`<td class="name">${withdrawn && [withdrawn.author, withdrawn.reason !== null && note(withdrawn.reason)]}</td>`;
   const span = [timeText(from), note(until === null ? 'to the end of the period' : `to ${timeText(until)}`)];
-  return html`${short(span)}<td class="name">${author}${invited !== null && note(`who invited ${invited}`)}</td><td class="name">${reason ?? note('none given')}</td>`;
+  return html`${short(span)}<td class="name">${author}${invited !== null && note(`who invited ${invited}`)}</td><td class="name">${reason ?? note('none given')}</td>${end}`;
 }
 
 const INTERNET_NOTE =
   "These sites reach the internet through the hub. The sites' networks and the routes below are exceptions.";
 
-function access({ rules, routes, more_routes }: Opening): Html {
-  const heads = ['In force', 'Author', 'Reason'];
+function access({ rules, routes, more_routes, matrix }: Opening): Html {
+  const heads = ['In force', 'Author', 'Reason', ...(matrix ? ['Withdrawn by'] : [])];
   const ruleRows = rules.map(
     (rule) =>
       html`${short(rule.number === null ? '' : String(rule.number))}<td>${rule.text}${rule.number === null && note(rule.key === INTERNET_ONLY ? INTERNET_NOTE : 'Branches reach only the hub. A route below to a network of another branch is an exception.')}</td>${grantCells(rule)}`,
@@ -118,5 +159,14 @@ function completeness({ lacking }: ReportSummary): Html {
 To prove that it continues an earlier report, run <code>arctic audit verify THIS.tar.gz --against EARLIER.tar.gz</code>.</p>`;
 }
 
-export const opening = (figures: Opening, summary: ReportSummary): Html =>
-  html`${[completeness(summary), sites(figures), readable(figures, summary), access(figures)].map((one) => html`${one}\n`)}`;
+export function opening(figures: Opening, summary: ReportSummary): Html {
+  const { matrix } = figures;
+  const measured = matrix && [readable(figures), html`<h2>Who reaches whom?</h2>\n${reach(matrix)}`];
+  const all = [
+    completeness(summary),
+    sites(figures),
+    ...(measured ?? [inferredReadable(figures, summary)]),
+    access(figures),
+  ];
+  return html`${all.map((one) => html`${one}\n`)}`;
+}

@@ -34,6 +34,8 @@ const Grant = {
   /** The branch that made the change. The author has then invited that branch. */
   invited: Nullable(Text),
   reason: Nullable(Text),
+  /** Who ended it within the period. A bundle of format 3 lacks this. */
+  withdrawn: Type.Optional(Nullable(Type.Object({ author: Text, reason: Nullable(Text) }))),
 };
 
 const OpeningFields = Type.Object({
@@ -51,14 +53,26 @@ const OpeningFields = Type.Object({
       unknown_ms: Type.Integer(),
     }),
   ),
-  /** The figures hold for each site of `to`. `counted_ms`: the part of `ms` in which a gateway counted unencrypted packets. */
+  /** The figures hold for each site of `to`. `ms` is the time with counted packets (`counted_ms`) or without a counter. */
   readable: Type.Array(
     Type.Object({
       from: End,
       to: Type.Array(End),
+      /** A bundle of format 3 lacks these three. */
+      packets: Type.Optional(Type.Integer()),
+      is_at_least: Type.Optional(Type.Boolean()),
+      unwatched_ms: Type.Optional(Type.Integer()),
       ms: Type.Integer(),
       counted_ms: Type.Integer(),
       causes: Type.Array(Text),
+    }),
+  ),
+  /** At the end of the period (projections/history/reach.ts). A bundle of format 3 has none. */
+  matrix: Type.Optional(
+    Type.Object({
+      groups: Type.Array(Type.Array(Text)),
+      has_internet: Type.Boolean(),
+      cells: Type.Array(Type.Array(Nullable(Type.Enum(['all', 'part', 'none'])))),
     }),
   ),
   rules: Type.Array(Type.Object({ key: Text, number: Nullable(Type.Integer()), text: Text, ...Grant })),

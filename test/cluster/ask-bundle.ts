@@ -1,7 +1,7 @@
 /** Does the audit of the whole cluster at the head office, and reads the bundle offline. It judges nothing. */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import type { JoinedHistory } from '../../cli/members/entry-history.ts';
+import type { JoinedHistory } from '../../cli/text/history.ts';
 import { askFigures } from './ask-figures.ts';
 import { iso, spanOf } from './ask-past.ts';
 import { claimOf } from './ask-present.ts';

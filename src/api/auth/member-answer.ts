@@ -8,7 +8,6 @@ import { gunzip } from 'node:zlib';
 import type { FastifyRequest } from 'fastify';
 import { type TSchema, Type } from 'typebox';
 import type { Dispatcher } from 'undici';
-import { printable } from '../../../events/text/describe.ts';
 import type { PeerView } from '../../../projections/views.ts';
 import { inSlices, nextSlice } from '../../scheduling/slices.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
@@ -19,7 +18,7 @@ import { LineTest } from '../schemas/line-test.ts';
 import { operationOf } from '../schemas/operations.ts';
 import { fitsSchema } from './answer-schema.ts';
 import { checkMetrics, MAX_METRICS_BYTES } from './member-metrics.ts';
-import { keepOwnEnd } from './own-end.ts';
+import { keepOwnEnd, withoutControls } from './own-end.ts';
 
 type Headers = Record<string, string | string[]>;
 
@@ -168,14 +167,6 @@ function parse(text: string): unknown {
     throw new BadAnswer('is not JSON');
   }
 }
-
-/** Replaces the characters in the strings of a JSON text that could steer a terminal. A line break could forge a line of the output. */
-const withoutControls = (json: string, isOneLine: boolean): string =>
-  json.replaceAll(/\\(?:u[0-9a-f]{4}|.)|[^\0-~]/gi, (piece) => {
-    const character = piece.startsWith('\\') ? String(parse(`"${piece}"`)) : piece;
-    if (character === '\n' || character === '\t') return isOneLine ? ' ' : piece;
-    return printable(character) === character ? piece : '\ufffd';
-  });
 
 /** An export. JSON escapes the control characters of ASCII, so those are never signed. A name may have any other, which must stay. */
 async function* textOf(body: AsyncIterable<Buffer>): AsyncGenerator<string> {

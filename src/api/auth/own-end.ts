@@ -1,6 +1,6 @@
 /** A limited member speaks only for its own end of its own services. Its other claims are taken out of its answers. */
 import type { LogReader } from '../../../events/log/contract.ts';
-import type { NameOf } from '../../../events/text/describe.ts';
+import { type NameOf, printable } from '../../../events/text/describe.ts';
 import { sidesEver } from '../../../projections/history/service-ends.ts';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
 import type { Work } from '../../scheduling/slices.ts';
@@ -60,3 +60,11 @@ export function* keepOwnEnd(
   if (isRow(answer) && 'peer_id' in answer && 'cluster_id' in answer) answer['peer_id'] = peer.id;
   yield* visit(answer, undefined);
 }
+
+/** Replaces the characters in the strings of a JSON text that could steer a terminal. A line break could forge a line of the output. */
+export const withoutControls = (json: string, isOneLine: boolean): string =>
+  json.replaceAll(/\\(?:u[0-9a-fA-F]{4}|["\\/bfnrt])|[^\0-~]/g, (piece) => {
+    const character = piece.startsWith('\\') ? String(JSON.parse(`"${piece}"`)) : piece;
+    if (character === '\n' || character === '\t') return isOneLine ? ' ' : piece;
+    return printable(character) === character ? piece : '\ufffd';
+  });

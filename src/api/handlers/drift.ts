@@ -11,7 +11,7 @@ import { instant } from '../../../projections/history/periods.ts';
 import { trafficDrift } from '../../../projections/history/problems.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { inSlices } from '../../scheduling/slices.ts';
-import { isDrift } from '../../vocabulary/text/deviation-text.ts';
+import { isOfRules } from '../../vocabulary/text/deviation-text.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, recentIn } from '../http/moment.ts';
@@ -69,7 +69,7 @@ export function driftEndpoints(app: App, context: LogContext, agent?: ApiContext
     const lastPass = new Map(agent.reconcilers.status().map(({ name, last_run_at }) => [name, last_run_at]));
     const reports = await agent.reconcilers.drift();
     const traffic = deviationFacts(agent)
-      .filter(isDrift)
+      .filter(isOfRules)
       .map((one) => ({
         service_id: one.service_id,
         service: one.name,

@@ -2,18 +2,12 @@ import { isIP } from 'node:net';
 import { Type } from 'typebox';
 import { ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
-import { historyPeriods } from '../../../projections/history/history-periods.ts';
 import { hubPeriods } from '../../../projections/history/hub-periods.ts';
-import { lifeOf } from '../../../projections/history/life.ts';
 import { outlineOf } from '../../../projections/history/outline.ts';
-import { problemsIn } from '../../../projections/history/problems.ts';
-import { recordOf } from '../../../projections/history/record.ts';
 import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
-import { isMember } from '../../commands/peers.ts';
 import { covers } from '../../commands/scopes.ts';
 import { inSlices } from '../../scheduling/slices.ts';
-import type { PeerId } from '../../vocabulary/brand.ts';
 import { countedLapse } from '../../vocabulary/time/period.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
 import { networkIn, TrafficQuery, trafficIn } from '../http/addresses.ts';
@@ -22,6 +16,7 @@ import { Moment, momentIn, recentIn } from '../http/moment.ts';
 import { strict } from '../schemas/fields.ts';
 
 const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
+const scopeOf = (description: string) => Type.Optional(Type.Enum(['cluster', 'host'], { description }));
 const DEFAULT_EVENTS = 200;
 
 const NamesQuery = Type.Object(
@@ -44,6 +39,9 @@ const HistoryQuery = Type.Object(
         maximum: 10_000,
         description: `The number of most recent events to return. The default is ${DEFAULT_EVENTS}.`,
       }),
+    ),
+    scope: scopeOf(
+      '`cluster` adds the records of the entries and exits, from the copies that this host holds. The default is `host`.',
     ),
   },
   strict,
@@ -81,6 +79,20 @@ const OutlineQuery = Type.Object(
   },
   strict,
 );
+const ClusterQuery = Type.Object(
+  {
+    ...OutlineQuery.properties,
+    scope: scopeOf(
+      "`host` reads only this host's log, as a limited member always does. The default is `cluster`.",
+    ),
+    problems: Type.Optional(
+      Type.Enum(['host', 'all'], {
+        description: 'Adds `members`, with the problems that this host or each member has recorded.',
+      }),
+    ),
+  },
+  strict,
+);
 const RecordQuery = Type.Object({ since: Moment, until: Moment, network: Network }, strict);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
@@ -88,7 +100,6 @@ const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 export function questionEndpoints(app: App, context: LogContext, agent?: ApiContext): void {
   const { log, views, directory, clock, projections } = context;
   const { nameOf } = directory;
-  const host = () => nameOf(log.origin) ?? log.origin;
   const contested: Contested = (event) => projections.contestedFields(event);
   const moment = (given: string | undefined, parameter: string) =>
     given === undefined ? undefined : momentIn(given, parameter, clock.now());
@@ -114,13 +125,10 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     };
   });
 
-  app.get('/v1/problems', { schema: { querystring: ProblemsQuery } }, async ({ query }, reply) => {
-    await log.indexed();
+  app.get('/v1/problems', { schema: { querystring: ProblemsQuery } }, ({ query }, reply) => {
     const until = pastMoment(query.at, 'at');
-    const range = { since: query.since === undefined ? until : pastMoment(query.since, 'since'), until };
-    const ids = new Map(views.services.list().map(({ id, name }) => [name, id]));
-    const problems = problemsIn(log, nameOf, range, (name) => ids.get(name));
-    return { host: host(), ...(await inSlices(problems, clientGone(reply))) };
+    const since = query.since === undefined ? until : pastMoment(query.since, 'since');
+    return context.askPast('problems', { since, until }, clientGone(reply));
   });
 
   app.get('/v1/hubs', { schema: { querystring: HubsQuery } }, async ({ query, caller }, reply) => {
@@ -152,56 +160,36 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     return { ...answer, periods };
   });
 
-  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, async ({ query }, reply) => {
-    await log.indexed();
+  app.get('/v1/history', { schema: { querystring: HistoryQuery } }, ({ query }, reply) => {
     const range = { since: moment(query.since, 'since'), until: moment(query.until, 'until') };
     const network = isIP(query.of.split('/')[0] ?? '') === 0 ? null : networkIn(query.of, 'of');
-    const found = network === null ? await directory.find(query.of) : { matches: [], suggestion: null };
-    const question = { of: network ?? found.matches, ...range, limit: query.limit ?? DEFAULT_EVENTS };
-    const { leading, ...life } = await inSlices(lifeOf(log, nameOf, question), clientGone(reply));
-    const services = [...leading, ...found.matches.flatMap(({ kind, id }) => (kind === 'service' ? id : []))];
-    const routes = network ? { access: life.access, cidr: network } : undefined;
-    const periods = await inSlices(
-      historyPeriods(log, nameOf, { ...question, services }, routes),
-      clientGone(reply),
-    );
-    return {
-      ...found,
-      host: host(),
-      network,
-      ...life,
-      ...periods,
-      exits: periods.exits.filter(({ peer_id }) => isMember(views.peers.get(peer_id as PeerId))),
-    };
+    const question = { ...query, ...range, network, limit: query.limit ?? DEFAULT_EVENTS };
+    return context.askPast('resource', question, clientGone(reply));
   });
 
   const networkOf = ({ network }: { readonly network?: string }) =>
     network === undefined ? undefined : networkIn(network, 'network');
 
-  app.get('/v1/history/outline', { schema: { querystring: OutlineQuery } }, async ({ query }, reply) => {
-    await log.indexed();
-    return outlineOf(
-      { log, views, directory, contested, signal: clientGone(reply) },
-      {
-        ...query,
-        since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
-        until: pastMoment(query.until ?? 'now', 'until'),
-        limit: query.limit ?? DEFAULT_EVENTS,
-        network: networkOf(query),
-      },
-    );
+  const outlineQuestion = <Query extends Type.Static<typeof OutlineQuery>>(query: Query) => ({
+    ...query,
+    since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
+    until: pastMoment(query.until ?? 'now', 'until'),
+    limit: query.limit ?? DEFAULT_EVENTS,
+    network: networkOf(query),
   });
 
-  app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, async ({ query }, reply) => {
+  app.get('/v1/history/cluster', { schema: { querystring: ClusterQuery } }, ({ query }, reply) =>
+    context.askPast('cluster', outlineQuestion(query), clientGone(reply)),
+  );
+
+  // `status` asks for the last changes, and must not wait behind a long question.
+  app.get('/v1/history/outline', { schema: { querystring: OutlineQuery } }, async ({ query }, reply) => {
     await log.indexed();
-    return recordOf(
-      { log, history: { ...projections.history, signal: clientGone(reply) }, views, nameOf },
-      {
-        since: pastMoment(query.since, 'since'),
-        until: pastMoment(query.until, 'until'),
-        network: networkOf(query),
-        networks: agent?.networks() ?? [],
-      },
-    );
+    return outlineOf({ log, views, directory, contested, signal: clientGone(reply) }, outlineQuestion(query));
+  });
+
+  app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, ({ query }, reply) => {
+    const range = { since: pastMoment(query.since, 'since'), until: pastMoment(query.until, 'until') };
+    return context.askPast('record', { ...range, network: networkOf(query) }, clientGone(reply));
   });
 }

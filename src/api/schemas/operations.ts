@@ -25,9 +25,10 @@ import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from 
 import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
 import { ClientsNow, Measurement, Usage } from './measurements.ts';
+import { ClusterHistory } from './members.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
-import { HostRecord, Outline } from './past.ts';
+import { ClusterPast, HostRecord, Outline } from './past.ts';
 import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer, TriedHint } from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
@@ -701,7 +702,14 @@ export const OPERATIONS = {
     lane: 'past',
     summary: 'Show the history of a resource or network',
     scope: 'history.read',
-    answers: { 200: History },
+    answers: { 200: Type.Union([History, ClusterHistory]) },
+  },
+  'GET /v1/history/cluster': {
+    id: 'getClusterHistory',
+    lane: 'past',
+    summary: "Show the cluster's changes, incidents and availability in a period",
+    scope: 'history.read',
+    answers: { 200: ClusterPast },
   },
   'GET /v1/history/outline': {
     id: 'getHistoryOutline',

@@ -1,10 +1,12 @@
-/** The two halves of the cluster's past, and the timeline that the command line makes of them. */
+/** The cluster's past: the half that every member knows, the half of one host, and the whole. */
+
 import { Type } from 'typebox';
 import { PeerIdField } from '../../../events/catalogue/fields.ts';
 import { ENTRY_KINDS } from '../../../projections/verdict/timeline.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { Hubs } from './hubs.ts';
-import { AffectedService, BeganBy, IsSiteService, Missing, severity } from './incidents.ts';
+import { AffectedService, BeganBy, IsSiteService, Missing, Story, severity } from './incidents.ts';
+import { StatusThen } from './members.ts';
 import { Problems } from './questions.ts';
 
 const Texts = (description: string) => Type.Array(Type.String(), { description });
@@ -162,8 +164,53 @@ export const ClusterTimeline = Type.Object(
       ),
       { description: 'Oldest first.' },
     ),
-    is_complete: Type.Boolean({ description: 'False if `--limit` has left out older entries.' }),
+    is_complete: Type.Boolean({ description: 'False if older entries are left out.' }),
     missing: Missing,
+  },
+  strict,
+);
+
+const Milliseconds = (description: string) => Type.Number({ minimum: 0, description });
+
+const SitePast = Type.Object(
+  {
+    ...named,
+    gateway_ids: Type.Array(PeerIdField),
+    state: Type.Enum(['available', 'down', 'possibly_down', 'unknown'], {
+      description: 'At the end of the period.',
+    }),
+    available_ms: Milliseconds('A member heard it, and it could deliver to its LAN.'),
+    down_ms: Milliseconds(
+      'Its agent did not run, no running member heard it, or it could not deliver to its LAN.',
+    ),
+    possibly_down_ms: Milliseconds('From the last packet of an idle site until its silence was noticed.'),
+    unknown_ms: Milliseconds('No record covers this time.'),
+    outage_count: Type.Integer({ minimum: 0 }),
+    outages: Type.Array(
+      Type.Object({ from: Time, until: span.until, cause: Type.Enum(['unheard', 'lan']) }, strict),
+      {
+        description: 'The newest 100, oldest first.',
+      },
+    ),
+  },
+  strict,
+);
+
+export const ClusterPast = Type.Object(
+  {
+    ...Type.Pick(Outline, ['peer_id', 'roster', 'foci']).properties,
+    is_of_one_host: Type.Boolean({ description: "True if only this host's log was read." }),
+    ...ClusterTimeline.properties,
+    since: Type.With(Time, {
+      description: 'Later than asked if the period has too many events. `is_complete` is then false.',
+    }),
+    incidents: Story.properties.incidents,
+    unrouted: Story.properties.unrouted,
+    exits: Type.Array(Type.Pick(Hubs.properties.uses.items, ['service_id', 'tcp', 'tunnel'], strict), {
+      description: 'The exits in use at the end of the period.',
+    }),
+    sites: Type.Array(SitePast, { description: 'A host without a site is a site of its own.' }),
+    members: Type.Optional(StatusThen.properties.members),
   },
   strict,
 );

@@ -5,7 +5,7 @@ import {
   type HostState,
   statesIn,
 } from '../../../projections/history/availability.ts';
-import { overlapOf, stretchOf } from '../../../projections/history/service-times.ts';
+import { overlapOf, stretchOf } from '../../../projections/history/stretches.ts';
 import type { Collected } from '../../../projections/verdict/collect.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
 import type { ClusterIncident } from '../../../projections/verdict/story.ts';
@@ -29,12 +29,10 @@ export function pastOf(collected: Collected, site: string): SitePast | undefined
     statesIn(one).some(({ peer_id }) => ids.includes(peer_id)),
   );
   // Only its own record proves that a gateway was running.
-  const unrecorded = missing.map(
-    ({ peer_id }): HostState => ({
-      ...{ peer_id, state: 'unknown' },
-      ...stretchOf({ from: accounts.find((one) => one.peer_id === peer_id)?.ends_at ?? null }),
-    }),
-  );
+  const unrecorded = missing.map(({ peer_id }): HostState & { readonly peer_id: string } => ({
+    ...{ peer_id, state: 'unknown' },
+    ...stretchOf({ from: accounts.find((one) => one.peer_id === peer_id)?.ends_at ?? null }),
+  }));
   const states = [...incidents.flatMap(statesIn), ...unrecorded];
   return {
     ...availabilityOf(life, gateways, (id) => states.filter(({ peer_id }) => peer_id === id)),

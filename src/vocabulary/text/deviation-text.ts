@@ -7,6 +7,10 @@ export type Measure = Pick<Deviation, 'side' | 'outcome' | 'count' | 'sample' | 
 export const isDrift = ({ outcome }: { readonly outcome: Outcome }): boolean =>
   outcome === 'unencrypted' || outcome === 'dropped' || outcome === 'failed';
 
+/** Connections also fail in an outage, or for a dead server. Only these outcomes show that the host's rules have drifted. */
+export const isOfRules = ({ outcome }: { readonly outcome: Outcome }): boolean =>
+  outcome === 'unencrypted' || outcome === 'dropped';
+
 export const HEADLINES: Readonly<Record<Outcome, string>> = {
   unencrypted: 'traffic leaves NOT encrypted',
   dropped: 'traffic is dropped',

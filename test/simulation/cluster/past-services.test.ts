@@ -9,11 +9,10 @@ t.test('the history has the faults at a hub of services that were created and de
     const create = (...given: Parameters<typeof addService>) => addService(...given).finally(settle);
     const remove = (path: string) => call('hq', 'DELETE', path).finally(settle);
     const cut = () => acts.part('hq', 'rome').finally(() => sleep(15_000));
-    /** The services of london that have a fault at the hub, by the account of all hosts and by that of london. */
+    /** The services of london that have a fault at the hub, by the answers of the hub and of the entry. */
     async function affected(since: string) {
-      const range = `--since ${since} --until ${time()}`;
-      const told = [await json('hq', `history ${range}`), await json('hq', `history ${range} --peer london`)];
-      return told.map(({ entries }) =>
+      const line = `history --since ${since} --until ${time()}`;
+      return [await json('hq', line), await json('london', line)].map(({ entries }) =>
         entries
           .filter(({ cause }) => cause === 'exit_down' || cause === 'peer-unreachable')
           .flatMap(({ services }) => services.map(({ name }) => name))

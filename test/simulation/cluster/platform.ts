@@ -133,6 +133,7 @@ export function platformOf(host: Host, run: Run): Platform {
     }),
     freeBytes,
     openDatabase: (...given) => withDisk(host, openDatabase(...given)),
+    createPastThread: () => undefined,
     measureProcess: () => () => {},
     boundHeapGrowth() {},
 

@@ -47,7 +47,7 @@ const staged = await withSimulatedCluster(SITES_PLAN, 1, async (cluster) => {
   await lasts(40_000);
   await hq('access deny --from paris --to rome --ports 22 --yes --reason', REASON);
   for (const ms of [8_000, 8_000, 60_000]) await outage('rome', ms, cut('rome'));
-  await hq('access delete 1 --yes');
+  await hq('access delete 1 --yes --reason over');
   await outage('paris', 50_000, stop('paris', 'kill'));
   await outage('hq', 30_000, stop('hq', 'stop'));
   await hq('sites update rome --yes --remove-networks', vlanOf(SITES_PLAN, 'rome')[0]);
@@ -106,19 +106,31 @@ t.test('the reports on adjacent ranges add up', async (t) => {
   for (const field of ['ms', 'counted_ms']) t.equal(sum(pairs, field), sum(whole.readable, field), field);
 });
 
-t.test('only the traffic of the bypassed service was readable, also that of the other branch', async (t) => {
+t.test('packets were counted only for the bypassed service', async (t) => {
   t.strictSame(
-    whole.readable.map(({ from, to }) => `${from.name} to ${to.map(({ name }) => name)}`),
-    ['hq to rome', 'paris to rome'],
+    whole.readable.filter(({ ms }) => ms > 35_000).map(({ from, to }) => `${from.name} to ${to[0].name}`),
+    ['hq to rome'],
   );
-  for (const { ms } of whole.readable) t.ok(Math.abs(ms - 40_000) < 10_000, `${ms} ms`);
-  t.match(fileOf('part-0', 'report.html'), 'No record shows unencrypted traffic between any two sites');
+  t.match(fileOf('part-0', 'report.html'), 'No. The gateways counted no unencrypted packet');
+});
+
+t.test('the matrix shows the rules at the end of the period', async (t) => {
+  const [all, part, none] = ['all', 'part', 'none'];
+  t.strictSame(whole.matrix.groups, [['hq'], ['paris'], ['rome']]);
+  t.strictSame(parts[0].matrix.cells[1], [all, null, part], 'one port is denied');
+  t.strictSame(whole.matrix.cells[1], [all, null, all]);
+  t.strictSame(reportOf('apart').opening.matrix.cells, [
+    [null, all, all],
+    [all, null, none],
+    [all, none, null],
+  ]);
 });
 
 t.test('rules, routes and networks have their times, and the person who decided', async (t) => {
   const rule = { number: 1, text: /^deny paris -> rome/, until: String, invited: null, reason: REASON };
   t.match(whole.rules, { length: 1, 0: rule });
-  t.match(parts[0].rules, [{ until: null }]);
+  t.match(whole.rules[0].withdrawn, { author: whole.rules[0].author, reason: 'over' });
+  t.match(parts[0].rules, [{ until: null, withdrawn: null }]);
   t.strictSame(parts.at(-1).rules, []);
   const { author } = whole.rules[0];
   t.match(reportOf('apart').opening.rules, [

@@ -124,7 +124,7 @@ t.test('the export of every release gets its rows in the merged report', async (
     if (!isSound(history)) throw new Error(`${release}: ${history.faults}`);
     const records = await openRecords(history, { history() {}, copy() {}, missing: () => 'down' });
     const period = { since: null, until: null };
-    const { files } = await withFindings(records, period, async (all) => reportOf(all, records, period));
+    const { files } = await withFindings(records, period, (all) => reportOf(all, records, period));
     const report = files.get('report.csv').join('');
     t.match(report, /report on 1 of \d members.*"agent\.started".*"traffic\..*"route\.added"/s, release);
   }

@@ -51,8 +51,8 @@ t.test('history says why a service was slow', async (t) => {
     access_count: 0,
     periods: [],
     period_count: 0,
-    entries: [paris],
-    exits: [london],
+    entries: [{ ...paris, error: null, events: [] }],
+    exits: [{ ...london, error: null, events: [] }],
   };
   const measurement = {
     since: '2025-03-01T14:00:00.000Z',
@@ -134,7 +134,7 @@ t.test('history says why a service was slow', async (t) => {
     t.match(await ask(...at), { code: 0, stdout: says });
   }
 
-  history.entries = [london, paris];
+  history.entries = [london, paris].map((one) => ({ ...one, error: null, events: [] }));
   api.replies['GET /v1/replay'] = { body: { state: { services: [{ id: SERVICE, source_peer_id: LOCAL }] } } };
   const { speed } = JSON.parse((await ask(...at, '--json')).stdout);
   t.strictSame([speed.length, speed[0].entry.name], [1, 'london'], 'the entry of that time is asked');

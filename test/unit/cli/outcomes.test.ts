@@ -85,7 +85,7 @@ async function createScene(t: Test) {
 }
 
 for (const outcome of ['unencrypted', 'dropped', 'failed'] as const)
-  t.test(`${outcome} is drift, now and afterwards`, async (t) => {
+  t.test(`${outcome} is a fault now and afterwards, and drift unless connections failed`, async (t) => {
     const { agent, run, says, json, now, count, wait } = await createScene(t);
     t.match(await says('status'), /1 route, encrypted/);
     const { since, middle, until } = count(outcome);
@@ -93,10 +93,8 @@ for (const outcome of ['unencrypted', 'dropped', 'failed'] as const)
     t.notMatch(await says('status'), /route, encrypted/);
     t.match(await says('status'), new RegExp(`service web: .*40 \\w+ at the entry.*${SUSPECT}`));
     t.notMatch(await says('services list'), /applied/);
-    t.match(await run('drift'), {
-      code: 7,
-      stdout: /size: +40 .*sample: +tcp 10.1.0.2 -> 10.2.0.9 port 443.*table inet filter/s,
-    });
+    const stdout = /size: +40 .*sample: +tcp 10.1.0.2 -> 10.2.0.9 port 443.*table inet filter/s;
+    t.match(await run('drift'), outcome === 'failed' ? { code: 0 } : { code: 7, stdout });
     t.match((await json('history web')).periods, [{ cause: outcome, from: since, until: null }]);
     t.match(
       (await agent.api.app.inject('/metrics')).body,
@@ -105,12 +103,9 @@ for (const outcome of ['unencrypted', 'dropped', 'failed'] as const)
 
     wait(12);
     t.match(await says('status'), /1 route, encrypted/);
-    t.match(await json('drift'), {
-      drift: false,
-      traffic: { length: 0 },
-      ended_traffic: [{ ...measure, since, until }],
-    });
-    t.match((await json(`drift --at ${middle}`)).traffic, [{ ...measure, since, until }]);
+    const drift = outcome === 'failed' ? { length: 0 } : [{ ...measure, since, until }];
+    t.match(await json('drift'), { drift: false, traffic: { length: 0 }, ended_traffic: drift });
+    t.match((await json(`drift --at ${middle}`)).traffic, drift);
     t.match((await json(`status --at ${middle}`)).conditions, [{ code: `traffic-${outcome}`, since, until }]);
     t.notMatch(await says(`status --at ${now()}`), /service web/);
     t.notMatch(await says(`which 10.2.0.9 --at ${middle}`), /carried and encrypted/);

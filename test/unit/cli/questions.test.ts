@@ -58,7 +58,7 @@ t.test('questions about the past', async (t) => {
   await t.test('history', async (t) => {
     t.equal(
       (await good('history web')).replace(
-        / {2}The state at the exit (london|zürich) is unknown: not reachable.*\n/g,
+        / {2}The state at the exit (london|zürich) is unknown: this host has no copy.*\n/g,
         '',
       ),
       `History of service web

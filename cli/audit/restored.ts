@@ -1,0 +1,52 @@
+/** A restore takes a stretch out of a member's log. A full member's copy still has it, signed, so the report reads that stretch there. */
+import type { LogReader } from '../../events/log/contract.ts';
+import { lostTimes } from '../../events/time/refetched.ts';
+import { lasts, overlapOf, type Stretch, stretchOf, without } from '../../projections/history/stretches.ts';
+import type { HostRecord } from '../../projections/verdict/collect.ts';
+import type { Span } from '../../projections/verdict/spans.ts';
+import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+
+/** The part of a lost time that a version of the record covers. Undefined if that version does not end in such a time. */
+export function recoveredBy(present: LogReader, end: number): Stretch | undefined {
+  const lost = lostTimes(present).findLast(({ from, until }) => from < end && end <= until);
+  return lost && { from: lost.from, until: end };
+}
+
+const spanOf = ({ from, until }: Stretch) => ({
+  from: isoTime(from),
+  until: Number.isFinite(until) ? isoTime(until) : null,
+});
+
+/** Replaces the stretch in the spans of a log by that of the earlier version. */
+export const spliced = <One extends Span>(
+  kept: readonly One[],
+  found: readonly One[],
+  stretch: Stretch,
+): One[] => [
+  ...kept.flatMap((one) =>
+    lasts(stretchOf(one))
+      ? without([stretchOf(one)], [stretch]).map((part) => ({ ...one, ...spanOf(part) }))
+      : one,
+  ),
+  ...found.flatMap((one) => {
+    const part = overlapOf(stretchOf(one), stretch);
+    return lasts(part) ? { ...one, ...spanOf(part) } : [];
+  }),
+];
+
+export function withRecovered(own: HostRecord, earlier: HostRecord, stretch: Stretch): HostRecord {
+  const dated = ({ conditions }: HostRecord) =>
+    conditions.map((one) => ({ ...one, from: one.since ?? null, until: one.until ?? null }));
+  const isInside = ({ time }: { readonly time: string }) =>
+    Date.parse(time) > stretch.from && Date.parse(time) <= stretch.until;
+  return {
+    ...own,
+    conditions: spliced(dated(own), dated(earlier), stretch).map(({ from, ...one }) => ({
+      ...one,
+      ...(from && { since: from }),
+    })),
+    periods: spliced(own.periods, earlier.periods, stretch),
+    downtimes: spliced(own.downtimes ?? [], earlier.downtimes ?? [], stretch),
+    notes: [...(own.notes ?? []), ...(earlier.notes ?? []).filter(isInside)],
+  };
+}

@@ -1,0 +1,73 @@
+/** The program of the thread that answers questions about the past (src/agent/past-thread.ts). It cannot write to the log. */
+
+import { parentPort, workerData } from 'node:worker_threads';
+import { createCopyStore } from '../../../events/log/copies.ts';
+import { readerOn } from '../../../events/log/log.ts';
+import { createRowQueries } from '../../../events/log/row-queries.ts';
+import { openDatabaseReadOnly } from '../../../events/log/schema.ts';
+import { createWaypointStore } from '../../../events/log/waypoints.ts';
+import { RUNNING } from '../../../events/time/gaps.ts';
+import { Fold } from '../../../projections/fold.ts';
+import { createDirectory } from '../../../projections/history/directory.ts';
+import { contestedFields } from '../../../projections/history/explain.ts';
+import { beginning, changesIn, foldAt } from '../../../projections/history/past.ts';
+import { loadSnapshot } from '../../../projections/snapshots/snapshot.ts';
+import { createWaypoints } from '../../../projections/snapshots/waypoints.ts';
+import { systemClock } from '../../vocabulary/clock.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
+import { copiedLogs, type PastContext } from './context.ts';
+import { type FromThread, MAX_ANSWER_BYTES, type ToThread } from './contract.ts';
+import { QUESTIONS } from './questions.ts';
+
+const { path } = workerData as { readonly path: string };
+const db = openDatabaseReadOnly(path);
+db.pragma('cache_size = -4000');
+const queries = createRowQueries(db, path);
+const readOnly = (): never => {
+  throw new TypeError('the thread for questions cannot write');
+};
+const log = Object.assign(readerOn(db, path), RUNNING);
+
+async function contextOf({ present }: ToThread): Promise<PastContext> {
+  const { stored, chain, chains } = log;
+  const waypoints = createWaypoints({
+    log: {
+      ...{ stored, chain, chains, head: log.head, ...RUNNING },
+      waypoints: createWaypointStore('waypoints', db, queries, readOnly),
+      timeWaypoints: createWaypointStore('time_waypoints', db, queries, readOnly),
+    },
+    clock: systemClock,
+    isRunning: () => false,
+    onProblem() {},
+  });
+  const snapshot = loadSnapshot({ latest: log.latestSnapshot }, log.head, () => {});
+  const from = { ...beginning(), ...(snapshot ?? { fold: new Fold(log.claims()) }) };
+  const { fold: views } = await foldAt(changesIn(log), undefined, { from });
+  const own = { log, views, directory: createDirectory(log, views) };
+  return {
+    ...{ ...own, ...present, history: waypoints },
+    contested: (event) => contestedFields(views, event),
+    logOf: copiedLogs(own, createCopyStore(db, queries, readOnly), present),
+  };
+}
+
+async function answer(message: ToThread): Promise<FromThread> {
+  // The question sees one state of the log.
+  db.exec('BEGIN');
+  try {
+    const text = JSON.stringify(
+      await QUESTIONS[message.name](await contextOf(message), message.question as never),
+    );
+    return text.length > MAX_ANSWER_BYTES ? { exceeds: 'answer' } : { text };
+  } catch (error) {
+    if (!(error instanceof ArcticError)) throw error;
+    return { refusal: { code: error.code, message: error.message, details: error.details } };
+  } finally {
+    db.exec('ROLLBACK');
+  }
+}
+
+parentPort?.on(
+  'message',
+  (message: ToThread) => void answer(message).then((one) => parentPort?.postMessage(one)),
+);
