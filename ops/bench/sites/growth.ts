@@ -1,6 +1,7 @@
 /** Grows a hub: first by real branches, then by branches that are switched off. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { networkOfBranch } from '../../../test/closed-branches.ts';
+import type { LabAgent } from '../../lab/lab.ts';
 import { watchLine } from '../../lab/line-counters.ts';
 import { record } from '../figures/record.ts';
 import { median } from '../statistics.ts';
@@ -47,9 +48,22 @@ export async function measureGrowth({ real, sizes, idleSeconds, ...options }: Gr
     return share;
   }
 
+  /** The hub's CPU time, and the time that the operator waits for the new branch. */
+  async function measureJoin(branches: number, name: string, idle = 0) {
+    let [agent, seconds]: [LabAgent | undefined, number] = [undefined, 0];
+    async function join(): Promise<void> {
+      const begun = performance.now();
+      agent = await hub.join(name);
+      seconds = (performance.now() - begun) / 1_000;
+    }
+    const cpu = await hub.cpuOf(`join-${branches}`, join, idle);
+    report(branches, { 'join, s': cpu, 'setup, s': seconds });
+    return agent as LabAgent | undefined;
+  }
+
   try {
     for (const name of names.slice(0, real)) {
-      await hub.join(name);
+      await (lines.length === 1 ? measureJoin(2, name) : hub.join(name));
       lines.push(await watchLine(hub.lab, name));
       if (lines.length === 2 || lines.length === real) await measureIdle(lines.length);
     }
@@ -67,11 +81,8 @@ export async function measureGrowth({ real, sizes, idleSeconds, ...options }: Gr
       const networks: number[] = [];
       for (let at = 1; at <= CHANGES; at += 1)
         networks.push(await hub.cpuOf(`network-${size}`, setNetworks(at), idle));
-      const joinOne = async () => (await hub.join(names[real + round] ?? '')).stop();
-      report(size, {
-        'network, s': median(networks),
-        'join, s': await hub.cpuOf(`join-${size}`, joinOne, idle),
-      });
+      report(size, { 'network, s': median(networks) });
+      await (await measureJoin(size, names[real + round] ?? '', idle))?.stop();
       branches = size + 1;
     }
   } finally {
