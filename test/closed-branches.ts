@@ -12,12 +12,14 @@ import { ALL_SITES } from '../src/vocabulary/sites.ts';
 export const networkOfBranch = (number: number): string =>
   `10.${100 + (number >> 7)}.${2 * (number & 127)}.0/24`;
 
+/** @param hubs adds the services that 1.11 stored between the sites */
 export function closedBranch(
   number: number,
-  [hub, standby]: readonly [hub: PeerId, standby?: PeerId],
+  hubs: readonly [hub: PeerId, standby?: PeerId] | undefined,
   ids: Ids,
   random: Random,
 ): readonly AnyNewEvent[] {
+  const [hub, standby] = hubs ?? [];
   const key = publicKeyOfSeed(random.bytes(32));
   const [peer_id, site_id, name] = [peerIdOf(key), `site_${ids.ulid()}`, `shop${number}`];
   const address = `198.19.${number >> 6}.${4 * (number & 63) + 2}:8080`;
@@ -75,8 +77,8 @@ export function closedBranch(
     event('site.created', site_id, { name }),
     event('peer.site_set', peer_id, { site_id }),
     event('peer.client_networks_set', peer_id, { client_networks: [networkOfBranch(number)] }),
-    ...link(`${name}-hq`, peer_id, hub, ALL_SITES),
-    ...link(`hq-${name}`, hub, peer_id, site_id),
+    ...(hub ? link(`${name}-hq`, peer_id, hub, ALL_SITES) : []),
+    ...(hub ? link(`hq-${name}`, hub, peer_id, site_id) : []),
     ...(standby ? link(`dr-${name}`, standby, peer_id, site_id) : []),
   ];
 }

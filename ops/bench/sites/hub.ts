@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Database from 'better-sqlite3';
 import { SYSTEM } from '../../../src/gossip/machine/core.ts';
-import type { PeerId } from '../../../src/vocabulary/brand.ts';
 import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
 import { createIds, newCorrelationId } from '../../../src/vocabulary/ids.ts';
 import { closedBranch } from '../../../test/closed-branches.ts';
@@ -49,11 +48,6 @@ export async function openHub(branches: readonly string[], { standby, profile }:
   /** The agent of the readings. */
   let hub = standby ? await start('dr') : hq;
   if (standby) await operator.addStandby(hq, hub);
-  const originOf = (agent: LabAgent): PeerId => {
-    const log = openStoppedLog(agent);
-    log.close();
-    return log.origin;
-  };
 
   function query<Row>(sql: string, ...values: unknown[]): Row[] {
     const db = new Database(join(hub.dataDir, 'arctic.db'), { readonly: true });
@@ -108,11 +102,10 @@ export async function openHub(branches: readonly string[], { standby, profile }:
     /** Adds branches that are switched off while the hub is stopped. Gives the CPU time of its start. */
     async grow(count: number, name: string): Promise<number> {
       for (const agent of new Set([hq, hub])) await agent.stop();
-      const hubs = standby ? ([originOf(hq), originOf(hub)] as const) : ([originOf(hq)] as const);
       const log = openStoppedLog(hub);
       const ids = createIds({ clock: systemClock, random: systemRandom });
       for (const last = closed + count; closed < last; closed += 1)
-        log.append(closedBranch(closed, hubs, ids, systemRandom), {
+        log.append(closedBranch(closed, undefined, ids, systemRandom), {
           actor: SYSTEM,
           correlationId: newCorrelationId(ids),
         });
