@@ -21,6 +21,7 @@ import { checkPositions, momentLabel, readWholeMoment } from '../parse/moment.ts
 import { decisionLines } from '../text/access-lines.ts';
 import { verdictLine } from '../text/service-status.ts';
 import { entry, lateSection, lifeLine, pathText, periodSpan } from '../text/story.ts';
+import { flowHistory } from './which-since.ts';
 
 type Which = Answer<'GET /v1/which'>;
 type Sites = Answer<'GET /v1/sites'>;
@@ -179,6 +180,8 @@ async function askEntry(asked: Client, query: Query & { readonly at: string | un
 }
 
 export const which: Run = async (context, input) => {
+  if (input.text('since') !== undefined || input.text('until') !== undefined)
+    return flowHistory(context, input);
   const typed = input.text('at');
   const [since, at] = typed === undefined ? [] : readWholeMoment(context, typed, 'at');
   await checkPositions(context, at);

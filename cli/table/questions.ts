@@ -86,6 +86,8 @@ export const WHICH: Group = {
           value: 'WHEN',
           summary: 'Use the routes that the host had at this earlier time or log position.',
         },
+        { ...SINCE, summary: 'List when this traffic was allowed, denied or down since this time.' },
+        UNTIL,
         {
           name: 'details',
           type: 'boolean',
@@ -100,8 +102,12 @@ export const WHICH: Group = {
           says: 'where DNS queries to this address go',
         },
         { line: 'arctic which 10.2.0.10 --from 10.1.0.7 --at 08:30', says: 'where it went this morning' },
+        {
+          line: 'arctic which 10.0.0.9 --from 10.1.5.7 --port 22 --since 7d',
+          says: 'when that was possible, and who changed it',
+        },
       ],
-      json: { api: 'WhichThroughHubs' },
+      json: { anyOf: [{ api: 'WhichThroughHubs' }, { api: 'FlowHistory' }] },
       load: async () => (await import('../commands/which.ts')).which,
     },
   ],

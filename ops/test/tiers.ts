@@ -71,6 +71,7 @@ const SLOW = [
   'simulation/cluster/site-timeline',
   'simulation/cluster/sites',
   'simulation/cluster/timeline',
+  'simulation/cluster/which-since',
   'simulation/convergence',
   'simulation/crowds',
   'simulation/forks',

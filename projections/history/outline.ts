@@ -271,6 +271,16 @@ function* changesOf(
   return changes.sort((a, b) => compareTexts(a.time, b.time));
 }
 
+/** One request as the history tells it. @param events oldest first */
+export function* changeOf(source: OutlineSource, events: readonly StoredEvent[]): Work<Change | undefined> {
+  const stated = events.filter((one) => !isExplanation(one) && !isDefaultOfNewRoutes(source.log, one));
+  const request = {
+    ...{ told: stated.slice(0, MAX_TOLD).reverse(), about: new Set<string>(), count: stated.length },
+    events: stated.filter((one, at) => at < MAX_KEPT || mayChangeSites(one)).reverse(),
+  };
+  return (yield* changesOf(source, source.directory.nameOf, [request], false))[0];
+}
+
 export async function outlineOf(source: OutlineSource, question: OutlineQuestion): Promise<Outline> {
   const { log, views, directory, signal } = source;
   const { limit = Number.POSITIVE_INFINITY } = question;

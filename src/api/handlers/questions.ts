@@ -93,6 +93,10 @@ const ClusterQuery = Type.Object(
   },
   strict,
 );
+const FlowQuery = Type.Object(
+  { ...TrafficQuery.properties, since: Type.Optional(Moment), until: Type.Optional(Moment) },
+  strict,
+);
 const RecordQuery = Type.Object({ since: Moment, until: Moment, network: Network }, strict);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
@@ -186,6 +190,16 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
   app.get('/v1/history/outline', { schema: { querystring: OutlineQuery } }, async ({ query }, reply) => {
     await log.indexed();
     return outlineOf({ log, views, directory, contested, signal: clientGone(reply) }, outlineQuestion(query));
+  });
+
+  app.get('/v1/history/flow', { schema: { querystring: FlowQuery } }, ({ query }, reply) => {
+    const question = {
+      traffic: trafficIn(query),
+      since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
+      until: pastMoment(query.until ?? 'now', 'until'),
+      masqueraded: agent?.masquerades?.().map(({ cidr }) => cidr) ?? [],
+    };
+    return context.askPast('flow', question, clientGone(reply));
   });
 
   app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, ({ query }, reply) => {

@@ -4,11 +4,13 @@ import { type RecordQuestion, recordOf } from '../../../projections/history/reco
 import { inSlices } from '../../scheduling/slices.ts';
 import { clusterHistory } from './cluster.ts';
 import type { PastContext } from './context.ts';
+import { flowHistory } from './flow.ts';
 import { resourceHistory } from './resource.ts';
 
 export const QUESTIONS = {
   cluster: clusterHistory,
   resource: resourceHistory,
+  flow: flowHistory,
   record: (past, question: RecordQuestion) =>
     recordOf({ ...past, nameOf: past.directory.nameOf }, { ...question, networks: past.networks }),
   async problems({ log, views, directory, history }, range: Pick<RecordQuestion, 'since' | 'until'>) {

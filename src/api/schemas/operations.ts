@@ -28,7 +28,7 @@ import { ClientsNow, Measurement, Usage } from './measurements.ts';
 import { ClusterHistory } from './members.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
-import { ClusterPast, HostRecord, Outline } from './past.ts';
+import { ClusterPast, FlowHistory, HostRecord, Outline } from './past.ts';
 import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer, TriedHint } from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
@@ -710,6 +710,13 @@ export const OPERATIONS = {
     summary: "Show the cluster's changes, incidents and availability in a period",
     scope: 'history.read',
     answers: { 200: ClusterPast },
+  },
+  'GET /v1/history/flow': {
+    id: 'getFlowHistory',
+    lane: 'past',
+    summary: 'Show when one flow was allowed, denied or down',
+    scope: 'history.read',
+    answers: { 200: FlowHistory },
   },
   'GET /v1/history/outline': {
     id: 'getHistoryOutline',

@@ -7,7 +7,7 @@ import { Nullable, strict, Time } from './fields.ts';
 import { Hubs } from './hubs.ts';
 import { AffectedService, BeganBy, IsSiteService, Missing, Story, severity } from './incidents.ts';
 import { StatusThen } from './members.ts';
-import { Problems } from './questions.ts';
+import { FlowOutcome, Problems } from './questions.ts';
 
 const Texts = (description: string) => Type.Array(Type.String(), { description });
 const span = { from: Nullable(Time), until: Nullable(Time, { description: 'Null while it lasts.' }) };
@@ -211,6 +211,33 @@ export const ClusterPast = Type.Object(
     }),
     sites: Type.Array(SitePast, { description: 'A host without a site is a site of its own.' }),
     members: Type.Optional(StatusThen.properties.members),
+  },
+  strict,
+);
+
+export const FlowHistory = Type.Object(
+  {
+    ...Type.Pick(ClusterPast, ['since', 'until']).properties,
+    periods: Type.Array(
+      Type.Object(
+        {
+          from: Time,
+          until: Nullable(Time, { description: 'Null for the last period.' }),
+          outcome: FlowOutcome,
+          text: Type.String(),
+          change: Nullable(Outline.properties.changes.items, {
+            description:
+              'The change that began the period. Null at the start, and at the edges of an outage.',
+          }),
+        },
+        strict,
+      ),
+      { description: 'The newest 1,000, oldest first. A change counts from when this host applied it.' },
+    ),
+    is_complete: Type.Boolean({ description: 'False if older periods or outages are left out.' }),
+    unknown: Type.Array(Type.Object({ site: Type.String(), ms: Type.Number() }, strict), {
+      description: 'For this long, this host has no record of whether a site on the way was up.',
+    }),
   },
   strict,
 );

@@ -120,7 +120,7 @@ export const History = Type.Object(
   strict,
 );
 
-const FlowOutcome = Type.Enum([...FLOW_OUTCOMES], {
+export const FlowOutcome = Type.Enum([...FLOW_OUTCOMES], {
   description:
     '`denied`: an access rule, a blocked network or an unknown client. `down`: a gateway on the way is down. `unrouted`: Arctic does not carry it.',
 });

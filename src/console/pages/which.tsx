@@ -1,10 +1,12 @@
 /** Asks whether a client reaches a server, as `arctic which` does. */
 import { namedRuleText } from '../../vocabulary/text/access-text.ts';
 import type { Network } from '../answers.ts';
-import { Author, Badge, Empty, NeedsScope, Pending } from '../parts.tsx';
+import type { Query } from '../api.ts';
+import { Author, Badge, Empty, NeedsScope, Pending, Table, Time } from '../parts.tsx';
+import { rangeOf } from '../place.ts';
 import { useAnswer, useSession } from '../session.ts';
 
-export const OUTCOME_TONES = { allowed: 'up', denied: 'fault', down: 'down', unrouted: 'warning' } as const;
+const OUTCOME_TONES = { allowed: 'up', denied: 'fault', down: 'down', unrouted: 'warning' } as const;
 
 const FIELDS = [
   { name: 'client', label: 'Client', placeholder: '10.1.0.7' },
@@ -39,6 +41,43 @@ function Question() {
       </label>
       <button type="submit">Check</button>
     </form>
+  );
+}
+
+/** The same flow in the period of the timeline, newest first. */
+function Periods({ flow }: { readonly flow: Query }) {
+  const { data, error } = useAnswer('/v1/history/flow', { ...flow, ...rangeOf(useSession().place) });
+  return (
+    <section class="card events" aria-label="Periods">
+      {data === undefined ? (
+        <Pending error={error} />
+      ) : (
+        <Table columns={['From', 'Result', 'Why', 'By']}>
+          {data.periods.toReversed().map(({ from, outcome, text, change }) => (
+            <tr key={`${from} ${text}`}>
+              <td>
+                <Time of={from} />
+              </td>
+              <td>
+                <Badge tone={OUTCOME_TONES[outcome]}>{outcome}</Badge>
+              </td>
+              <td>{change ? `${text}: ${change.text}` : text}</td>
+              <td>
+                {change && (
+                  <Author
+                    by={{
+                      ...change.author,
+                      actor: change.author.name,
+                      ...(change.reason && { reason: change.reason }),
+                    }}
+                  />
+                )}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+    </section>
   );
 }
 
@@ -93,6 +132,7 @@ export function WhichPage({ network }: { readonly network: Network }) {
           ))}
         </section>
       )}
+      {flow && found && <Periods flow={flow} />}
     </div>
   );
 }

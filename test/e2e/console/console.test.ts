@@ -202,6 +202,7 @@ t.test('a form answers for one flow, by keyboard', async (t) => {
   await page.getByLabel('Client').fill(lab.host('client').address.ipv4);
   await enter('Server', lab.host('server').address.ipv4);
   t.ok(await sees('main [role=status]', /allowed/));
+  t.ok(await sees('[aria-label=Periods]', /allowed.*route.*unrouted/));
   t.same(await violations(), []);
   t.match(page.url(), /server=10\.91\..*port=22/, 'a colleague can open the same question');
 });

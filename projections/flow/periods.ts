@@ -1,0 +1,55 @@
+/** Lays the outages over the fates that the configuration gave one flow. Pure. */
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import { cutOff, type FlowFate, withOutages } from './fate.ts';
+
+/** The flow has this fate from `ms` on, until the next edge. */
+export interface Edge<Change> {
+  readonly ms: number;
+  readonly fate: FlowFate;
+  readonly change: Change | null;
+}
+
+/** Of gateways or of services. `until` is infinite while it lasts. */
+export interface Outage {
+  readonly ids: readonly string[];
+  readonly from: number;
+  readonly until: number;
+  readonly text?: string;
+}
+
+export interface FlowPeriod<Change> extends Pick<FlowFate, 'outcome' | 'text'> {
+  readonly from: number;
+  /** The change that began the period. An outage has none. */
+  readonly change: Change | null;
+}
+
+/** @param edges in order; the first one begins the range */
+export function flowPeriods<Change>(
+  edges: readonly Edge<Change>[],
+  outages: readonly Outage[],
+  until: number,
+): readonly FlowPeriod<Change>[] {
+  const periods: FlowPeriod<Change>[] = [];
+  for (const [at, { ms, fate, change }] of edges.entries()) {
+    const end = edges[at + 1]?.ms ?? until;
+    const needed = new Set<string>([
+      ...fate.needs.flatMap(({ gateways }) => gateways),
+      ...(fate.services ?? []),
+    ]);
+    const own = outages.filter(
+      (one) => one.from < end && one.until > ms && one.ids.some((id) => needed.has(id)),
+    );
+    const times = own.flatMap((one) => [one.from, one.until]).filter((time) => time > ms && time < end);
+    for (const from of [ms, ...new Set(times.sort((a, b) => a - b))]) {
+      const lasting = own.filter((one) => one.from <= from && from < one.until);
+      const ofSites = withOutages(fate, (id: PeerId) => lasting.some(({ ids }) => ids.includes(id)));
+      const why = ofSites === fate ? lasting.find(({ text }) => text)?.text : undefined;
+      const { outcome, text } = why === undefined ? ofSites : cutOff(fate, why);
+      const last = periods.at(-1);
+      // Several records of one outage begin a few seconds apart.
+      if (last?.outcome === outcome && (last.text === text || outcome === 'down')) continue;
+      periods.push({ from, outcome, text, change: from === ms ? change : null });
+    }
+  }
+  return periods;
+}
