@@ -69,12 +69,29 @@ async function carriedRoutes(views: Views, self: PeerId) {
   return routes;
 }
 
+/** Stands for the clients of a route without a source. Only a default route leads to this address of RFC 5737. */
+const ANY_CLIENT = '192.0.2.1/32';
+
+/** A forwarded SYN has its client's address, and `rp_filter` drops it on a host without a route to that address. */
+async function filtersClients(sources: readonly string[], { kernel }: Deps): Promise<boolean> {
+  if (((await kernel.sysctl.read('net.ipv4.conf.all.rp_filter')) ?? '0') === '0') return false;
+  for (const source of new Set(sources))
+    if (!source.includes(':') && (await kernel.rt.routeTo(source.replace(/\/.*/, ''))) === undefined)
+      return true;
+  return false;
+}
+
 async function applyRisk(input: OldDefaultsInput, self: PeerView, deps: Deps): Promise<string | undefined> {
   const routes = await carriedRoutes(input.views, self.id);
   if (routes.length === 0) return undefined;
   const { tun, ctLabels } = await deps.kernel.features();
   if (!tun || !ctLabels) return 'its kernel lacks TUN devices or conntrack labels';
   if ((await deps.kernel.sysctl.read('net.ipv4.ip_forward')) === '0') return 'forwarding is off';
+  const clients = routes
+    .filter(({ side, dest_cidr }) => side === 'exit' && !dest_cidr?.includes(':'))
+    .map(({ source_cidr }) => source_cidr ?? ANY_CLIENT);
+  if (await filtersClients(clients, deps))
+    return 'rp_filter is on, and this host may have no route to the clients';
   const siteNetworks = self.site_id === undefined ? undefined : (self.client_networks ?? []);
   const surveyWith = (appliesForwardRules: boolean) =>
     surveyFirewall(

@@ -78,7 +78,7 @@ export const PLACEMENT_CONDITIONS: readonly Condition[] = [
       const effect =
         side === 'entry'
           ? "This host's own connections to that network fail, and the clients' UDP may fail"
-          : "The clients' UDP may fail";
+          : "The clients' traffic may fail";
       return {
         text: `this host has no route to ${way.network}, the remote network of service ${name}. ${effect}.`,
         steps: [

@@ -65,6 +65,10 @@ t.test('an upgraded cluster becomes safe where that cuts nothing', { timeout: 40
   writeFileSync(join(entry.agent.configDir, 'keep-old-defaults'), '');
   t.equal(await checkUpgrade(lab, entry), '', 'the operator has chosen');
 
+  await sh('exit', 'sysctl -w net.ipv4.conf.all.rp_filter=2');
+  t.match(await checkUpgrade(lab, exit), /rp_filter is on.*peers update exit/s, 'it has no default route');
+  await sh('exit', 'ip route add default via 10.91.2.1');
+
   const logged = async (type: string) => (await call('GET', `/v1/events?type=${type}`)).events;
   const switches = async () =>
     (await logged('change.explained')).filter(({ data }) => /safe default/.test(data.reason));

@@ -84,6 +84,8 @@ t.test('doctor names the faults of an entry beside its router', { timeout: 400_0
   );
   await follow('exit', await finds(1, 'service-network-unrouted'));
   await finds(1);
+  // The other routes name no source, so doctor can't know their clients. With forward rules, rp_filter checks their TCP too.
+  await sh('exit', `ip route add ${NEAR.network} via 10.91.21.254`);
 
   await sh(
     'entry',
