@@ -50,6 +50,15 @@ export function remoteNetworks(
   );
 }
 
+/** Gives the parts of a network that lie in `networks`. Only a network that contains some of them costs a pass over all. */
+function partsFinder(networks: readonly Cidr[]): (whole: Cidr) => readonly Cidr[] {
+  const { covers, hasPartOf } = networkIndex(networks);
+  return (whole) => [
+    ...(covers(whole) ? [whole] : []),
+    ...(hasPartOf(whole) ? networks.filter((one) => isWithin(one, whole)) : []),
+  ];
+}
+
 /** `clients` and `servers` are the two ends of the services with `reject` that end here. */
 export function bypassesOf(
   views: Views,
@@ -57,12 +66,19 @@ export function bypassesOf(
   local: PeerId,
   { clients, servers, remote }: Required<Pick<GuardedNetworks, 'clients' | 'servers' | 'remote'>>,
 ): readonly Bypass[] {
+  const bypassing = [...entries, ...exits].filter((one) => !hasReject(one));
+  if (bypassing.length === 0) return [];
   const byEntry = Map.groupBy([...entries, ...refusing, ...guarded], ({ source_peer_id }) => source_peer_id);
+  const rejectedAt = new Map<PeerId, ReadonlySet<string>>();
+  const [inRemote, inServers] = [partsFinder(remote), partsFinder(servers.map(({ cidr }) => cidr))];
   const isClient = networkIndex(clients).overlaps;
 
   function ofService(service: ServiceView): readonly Bypass[] {
     const entry = service.source_peer_id;
-    const rejected = new Set<string>(rejectedBy(views, byEntry.get(entry) ?? []));
+    const rejected = rejectedAt.getOrInsertComputed(
+      entry,
+      () => new Set(rejectedBy(views, byEntry.get(entry) ?? [])),
+    );
     const declared = (views.peers.get(entry)?.client_networks ?? []) as readonly Cidr[];
     return routesOf(views, service).flatMap((route) => {
       const sources = sourcesOf(views, route);
@@ -70,9 +86,9 @@ export function bypassesOf(
       const yields = route.key !== undefined && sources === undefined;
       const destinations = destinationsOf(views, route, entry);
       /** A longer prefix with `reject` outranks the route, unless the route has a source. */
-      const partsIn = (networks: readonly Cidr[]) =>
+      const partsIn = (partsOf: typeof inRemote) =>
         destinations.flatMap((whole) =>
-          commonParts([whole], networks).filter(
+          partsOf(whole).filter(
             (part) =>
               !yields ||
               ![part, ...widerNetworks(part)].some(
@@ -81,9 +97,9 @@ export function bypassesOf(
           ),
         );
       if (entry === local)
-        return partsIn(remote).map((cidr): Bypass => ({ cidr, ...choice, is_reply: true }));
+        return partsIn(inRemote).map((cidr): Bypass => ({ cidr, ...choice, is_reply: true }));
       const senders = commonParts(sources ?? EVERYWHERE, declared).filter(isClient);
-      return partsIn(servers.map(({ cidr }) => cidr)).flatMap((cidr) => [
+      return partsIn(inServers).flatMap((cidr) => [
         ...senders
           .filter((client) => client.includes(':') === cidr.includes(':'))
           .map((client) => ({ cidr, ...choice, client })),
@@ -93,7 +109,7 @@ export function bypassesOf(
   }
 
   return sortedBy(
-    [...entries, ...exits].filter((one) => !hasReject(one)).flatMap(ofService),
+    bypassing.flatMap(ofService),
     (one) => `${one.cidr} ${choiceText(one)} ${one.is_reply} ${one.client}`,
   );
 }

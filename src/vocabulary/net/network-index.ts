@@ -5,7 +5,11 @@ export function networkIndex(networks: Iterable<string>) {
   const widerThan = (bits: string) =>
     Array.from({ length: bits.length - 1 }, (_, at) => bits.slice(0, at + 1));
   const members = new Set(Array.from(networks, bitsOf));
-  const around = new Set([...members].flatMap(widerThan));
+  const around = new Set<string>();
+  // Neighbors share most of their wider networks, so the walk ends at the first known one.
+  for (const bits of members)
+    for (let length = bits.length - 1; length > 0 && !around.has(bits.slice(0, length)); length -= 1)
+      around.add(bits.slice(0, length));
   const has = (cidr: string): boolean => members.has(bitsOf(cidr));
   /** A member is a smaller part of the network. */
   const hasPartOf = (cidr: string): boolean => around.has(bitsOf(cidr));

@@ -116,3 +116,16 @@ t.test('the clients of a one-way service may reply to direct connections', async
   back('part', 'reject', { dest_cidr: '10.1.5.0/24' });
   t.same([guarded().remote, guarded().bypasses], [['10.1.5.0/24'], undefined], 'a longer prefix wins');
 });
+
+t.test('a route with `direct` may bypass only the servers that it has', async (t) => {
+  const routes = ['10.0.0.0/24', '10.0.1.0/24', '10.2.0.0/16', '10.3.0.0/16'].map((dest_cidr) => ({
+    dest_cidr,
+  }));
+  const { guarded, change, admit, hq } = exitOf(t, [PARIS], routes);
+  change({
+    kind: 'create_service',
+    settings: { name: 'web', on_failure: 'direct', source_peer_id: admit('rome'), target_peer_id: hq },
+    routes: ['10.0.0.0/16', '10.2.5.0/24', '10.9.0.0/16'].map((dest_cidr) => ({ priority: 1, dest_cidr })),
+  });
+  t.same(guarded().bypasses, [{ cidr: '10.0.0.0/24' }, { cidr: '10.0.1.0/24' }, { cidr: '10.2.5.0/24' }]);
+});
