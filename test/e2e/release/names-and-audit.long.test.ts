@@ -3,13 +3,18 @@ import { join } from 'node:path';
 import t from 'tap';
 import { releasesToTest } from '../../../ops/lab/release.ts';
 import { callerOf, obtainToken } from '../scenes/cluster.ts';
-import { createMixedCluster } from './mixed-cluster.ts';
+import { createMixedCluster, WITH_CERTIFICATE } from './mixed-cluster.ts';
 
 t.setTimeout(900_000);
 
 for (const release of releasesToTest())
   t.test(`${release}: credential names and audit exports beside the release`, async (t) => {
-    const { lab, released, current, programs, agree } = await createMixedCluster(t, release, 'exit');
+    const { lab, released, current, programs, agree } = await createMixedCluster(
+      t,
+      release,
+      'exit',
+      WITH_CERTIFICATE,
+    );
     const made = JSON.parse(await callerOf(current)('POST', '/v1/credentials', { name: 'network-team' }));
     await agree();
     const token = await obtainToken(released.agent, made.client_id, made.client_secret);
@@ -56,6 +61,6 @@ for (const release of releasesToTest())
       'a bundle has the history of a member that runs the release',
     );
 
-    const { stdout } = await lab.cli('exit', ['status', '--url', 'http://127.0.0.1:8080', '--token', token]);
+    const { stdout } = await lab.cli('exit', ['status', '--url', released.agent.url, '--token', token]);
     t.match(stdout, /web: exit -> entry.*network-team/s);
   });

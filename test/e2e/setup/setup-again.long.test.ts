@@ -84,9 +84,10 @@ t.test(
     );
     await placeAndTest(first, 'gateway');
     await first.leaves();
+    // The rebuilt entry asks rome about the old one, and sends no request without TLS.
     await run(
       'rome',
-      `setup --no-unit --yes --no-service --name rome --join ${(await json('entry', 'peers invite')).token}`,
+      `setup --no-unit --yes --tls-self-signed --no-service --name rome --join ${(await json('entry', 'peers invite')).token}`,
     );
     await isWhole();
 

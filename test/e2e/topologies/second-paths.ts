@@ -25,15 +25,12 @@ while True:
 const CONNECT = `import errno, socket, sys
 s = socket.socket(); s.settimeout(3); print(errno.errorcode.get(s.connect_ex((sys.argv[1], 7000)), 'open'))`;
 
-/** @param release of both branches */
+/** @param release sets the sites up, and stays on both branches */
 export async function takeSecondPaths(t: Test, release?: string): Promise<void> {
   const s = await createSites(
     t,
     { a: 'public', hq: 'public', b: 'public', dr: 'public' },
-    {
-      programOf: async ({ name }) =>
-        release && BRANCHES.includes(name) ? releaseCommand(release) : arcticCommand(),
-    },
+    { programOf: async () => (release ? releaseCommand(release) : arcticCommand()) },
   );
   const { lab, names } = s;
   const ordered = pairsAmong(names).flatMap((pair) => [pair, pair.toReversed()]);
@@ -48,6 +45,17 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
     });
   await s.call('hq', 'POST', '/v1/sites/connect', { standby_hub: 'dr' });
   for (const rule of ONE_WAY_RULES) await s.call('hq', 'POST', '/v1/access-rules', rule);
+  const layout = { hub: 'hq', standby: 'dr', links: new Set<string>() };
+  // A cluster with two versions can't rearrange its sites, so the link comes before the upgrade.
+  if (release) {
+    t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0 });
+    layout.links.add(pairOf('a', 'b'));
+    await applied(s.members);
+    for (const name of ['hq', 'dr']) {
+      await s.memberOf(name).agent.stop();
+      await lab.startAgent(name, { program: arcticCommand(), env: { ADVERTISE_ADDRESS: '' } });
+    }
+  }
   await applied(s.members);
   const lans = names.map((name) => s.lanOf(name).network).join();
   await lab.exec('core', [
@@ -60,7 +68,6 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
       lab.spawn(s.lanOf(from).host, ['python3', '-S', '-c', CALL, s.lanOf(to).address]),
     ]),
   );
-  const layout = { hub: 'hq', standby: 'dr', links: new Set<string>() };
 
   async function cut(...pairs: (readonly string[])[]): Promise<void> {
     const rules = pairs.flatMap((pair) =>
@@ -161,7 +168,8 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
   await phones?.stop();
 
   await cut(['a', 'b']);
-  t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /stays on the hub/ });
+  if (!release)
+    t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /stays on the hub/ });
   layout.links.add(pairOf('a', 'b'));
   await carriesWithout(['a', 'b']);
   await carriesWithout(
