@@ -121,7 +121,9 @@ t.test('the alert fires for a branch that has lost its head office', { timeout: 
   const routes = [{ priority: 1, dest_cidr: '10.99.0.0/24' }];
   const [source_peer_id, target_peer_id] = [1, 0].map((at) => member(at).identity.peer_id);
   await call('POST', '/v1/changes', {
-    changes: [{ kind: 'create_service', name: 'tills', source_peer_id, target_peer_id, routes }],
+    changes: [
+      { kind: 'create_service', name: 'tills', source_peer_id, target_peer_id, on_failure: 'direct', routes },
+    ],
   });
   const holds = (query: string) =>
     eventually(

@@ -12,12 +12,13 @@ import { blocksOf, bootMachines, showsBlock } from './machines.ts';
 t.setTimeout(1_800_000);
 const LIMIT = { timeout: 400_000 };
 
+/** Only the license has `max_services`. Its ID is public, and is in the start of each handshake. */
 const CAPTURE = `
 import re, socket
 s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3))
 print('ready', flush=True)
 while True:
-    for found in re.findall(rb'(?i)sec_[\\w-]{43}|authorization: \\w+|x-arctic-recovery|license_id.:.*signature', s.recv(70000)):
+    for found in re.findall(rb'(?i)sec_[\\w-]{43}|authorization: \\w+|x-arctic-recovery|max_services', s.recv(70000)):
         print(found[:20], flush=True)`;
 const SERVER = `require('node:http').createServer(({ url, socket }, answer) =>
   answer.end(url === '/10MB' ? Buffer.alloc(1e7) : socket.remoteAddress)).listen(80, '::', () => console.log('ready'))`;
@@ -97,7 +98,7 @@ t.test('one-way.md', LIMIT, async (t) => {
 t.test('audit.md', LIMIT, async (t) => {
   const page = blocksOf('audit.md');
   const { input, places } = credentialIn(await run('sydney', page.take('credentials create')));
-  await run('server', page.take('arctic login', places), { input });
+  await run('server', page.take('arctic login', { ...places, 'hq:': 'sydney:' }), { input });
   await run('server', page.take('--all'));
   const offline = page.take('--db audit.tar.gz', {
     '10.2.0.0/16': '10.91.3.0/24',
@@ -152,7 +153,8 @@ t.test('access.md', LIMIT, async (t) => {
     await until('the agent serves it', async () => (await served()).fingerprint256 !== old.fingerprint256);
     const renewed = await served();
     t.equal(renewed.subjectAltName, old.subjectAltName);
-    t.ok(Date.parse(renewed.validTo) > Date.parse(old.validTo));
+    t.equal(Date.parse(renewed.validTo) - Date.parse(renewed.validFrom), 3_650 * 86_400_000);
+    t.ok(Date.parse(renewed.validFrom) > Date.parse(old.validFrom));
     t.match((await run('london', 'arctic peers get london')).stdout, renewed.fingerprint256.slice(0, 47));
     t.match((await run('client', 'arctic status')).stdout, 'sydney-london', 'the laptop needs no new login');
     await until('a member accepts it', async () =>

@@ -44,63 +44,71 @@ t.test('an exit at its file limit is full, and nothing goes past it', { timeout:
   await eventually('it recovers', async () => (await ask(SERVER, 80)) === 'hello');
 });
 
-t.test(
-  'timeouts are reported, a flood stops nobody, and refusals are remembered without a queue',
-  { timeout: 300_000 },
-  async (t) => {
-    const { ask, lab, member, path, route, serve, sh, status } = await start(t);
-    const drop = (host: string, match: string) =>
-      sh(host, `nft 'table inet host { chain in { type filter hook input priority 0; ${match} drop; }; }'`);
-    await drop('server', 'tcp dport 2000-9000');
-    await serve('server', 80);
-    await route();
-    t.equal(await ask(SERVER, 2_000, 'client', 1_000), 'no answer');
-    for (const side of [0, 1])
-      await eventually(
-        'both ends report it',
-        async () => /timed out .* 10.91.3.2 port 2000/.test(await status(side)),
-        30_000,
-      );
-    t.equal(await ask(SERVER, 80), EXIT);
-    t.notMatch(await status(0), /service-dials-time-out/);
-
-    await drop('client', 'tcp sport 2000-9000');
-    const flood = Array.from({ length: 5_000 }, (_, index) => dial(path('client'), SERVER, 2_000 + index));
-    await eventually('the relay leaves the flood to the tunnel', async () =>
-      /expires/.test(await sh('entry', 'nft list set inet arctic spilled_ipv4')),
-    );
-    t.match(
-      await sh('entry', 'nstat -saz TcpExtSyncookiesSent'),
-      /Sent +0/,
-      'the entry answers none unchecked',
-    );
-    t.same(
-      [await ask(SERVER, 80), await ask('fd91:3::2', 80), await ask(SERVER, 81, 'entry')],
-      [EXIT, 'fd91:3::1', 'ECONNREFUSED'],
-    );
-    for (const socket of flood) socket.destroy();
-
-    await member(0).agent.stop();
-    const addon = join(ROOT, 'src/native/build/Release/arctic_relay.node');
-    const takeQueue =
-      'require(process.argv[1]).relayBindQueue(61001); console.log("ready"); setInterval(() => 0, 1e6)';
-    const holder = lab.spawn('entry', [process.execPath, '-e', takeQueue, addon]);
-    await eventually('another program has the queue', async () => holder.output().includes('ready'));
-    const agent = await lab.startAgent('entry');
-    await eventually('it is carried', async () => (await ask(SERVER, 80)) === EXIT, 60_000);
-    await t.resolves(agent.process.prints(/cannot bind the packet queue/));
-    for (const server of [SERVER, 'fd91:3::2'])
-      for (const host of ['client', 'entry'])
-        t.same(
-          [await ask(server, 81, host), await ask(server, 81, host)],
-          ['ECONNRESET', 'ECONNREFUSED'],
-          `${host} to ${server}`,
+for (const forwardRules of [undefined, 'skip'] as const)
+  t.test(
+    `timeouts are reported, a flood stops nobody, and refusals are remembered without a queue (${forwardRules ?? 'apply'})`,
+    { timeout: 300_000 },
+    async (t) => {
+      const { ask, lab, member, path, route, serve, sh, status } = await start(t, { forwardRules });
+      const drop = (host: string, match: string) =>
+        sh(host, `nft 'table inet host { chain in { type filter hook input priority 0; ${match} drop; }; }'`);
+      await drop('server', 'tcp dport 2000-9000');
+      await serve('server', 80);
+      await route();
+      t.equal(await ask(SERVER, 2_000, 'client', 1_000), 'no answer');
+      for (const side of [0, 1])
+        await eventually(
+          'both ends report it',
+          async () => /timed out .* 10.91.3.2 port 2000/.test(await status(side)),
+          30_000,
         );
-    t.notMatch(await callerOf(member(0))('GET', '/v1/drift'), /refusal/, 'remembered refusals are no drift');
-    await serve('server', 81);
-    await eventually('a refusal expires', async () => (await ask(SERVER, 81)) === EXIT, 30_000);
-  },
-);
+      t.equal(await ask(SERVER, 80), EXIT);
+      t.notMatch(await status(0), /service-dials-time-out/);
+
+      await drop('client', 'tcp sport 2000-9000');
+      const flood = Array.from({ length: 5_000 }, (_, index) => dial(path('client'), SERVER, 2_000 + index));
+      await eventually('the relay leaves the flood to the tunnel', async () =>
+        forwardRules === 'skip'
+          ? /expires/.test(await sh('entry', 'nft list set inet arctic spilled_ipv4'))
+          : /SYN_SENT/.test(await sh('exit', 'conntrack -L -p tcp -s 10.91.1.2 | head')),
+      );
+      t.match(
+        await sh('entry', 'nstat -saz TcpExtSyncookiesSent'),
+        /Sent +0/,
+        'the entry answers none unchecked',
+      );
+      t.same(
+        [await ask(SERVER, 80), await ask('fd91:3::2', 80), await ask(SERVER, 81, 'entry')],
+        [EXIT, 'fd91:3::1', 'ECONNREFUSED'],
+      );
+      for (const socket of flood) socket.destroy();
+
+      await member(0).agent.stop();
+      const addon = join(ROOT, 'src/native/build/Release/arctic_relay.node');
+      const takeQueue =
+        'require(process.argv[1]).relayBindQueue(61001); console.log("ready"); setInterval(() => 0, 1e6)';
+      const holder = lab.spawn('entry', [process.execPath, '-e', takeQueue, addon]);
+      await eventually('another program has the queue', async () => holder.output().includes('ready'));
+      const agent = await lab.startAgent('entry');
+      await eventually('it is carried', async () => (await ask(SERVER, 80)) === EXIT, 60_000);
+      await t.resolves(agent.process.prints(/cannot bind the packet queue/));
+      for (const server of [SERVER, 'fd91:3::2'])
+        for (const host of ['client', 'entry'])
+          t.same(
+            [await ask(server, 81, host), await ask(server, 81, host)],
+            // With forward rules and no queue, a client's SYN takes the tunnel, and gets the server's own answer.
+            [host === 'client' && forwardRules !== 'skip' ? 'ECONNREFUSED' : 'ECONNRESET', 'ECONNREFUSED'],
+            `${host} to ${server}`,
+          );
+      t.notMatch(
+        await callerOf(member(0))('GET', '/v1/drift'),
+        /refusal/,
+        'remembered refusals are no drift',
+      );
+      await serve('server', 81);
+      await eventually('a refusal expires', async () => (await ask(SERVER, 81)) === EXIT, 30_000);
+    },
+  );
 
 t.test('links follow a path that becomes long and lossy', { timeout: 300_000 }, async (t) => {
   const { lab, member, path, route, sh } = await start(t, {
