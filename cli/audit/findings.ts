@@ -105,7 +105,9 @@ async function readLog(
   const silent = range.isOlder ? [] : await inSlices(silentUses(log, question, uses));
   return {
     // These also have the traffic that has lost its route for good.
-    periods: (await inSlices(periodsWith('all'))).periods.map(lasting),
+    periods: (await inSlices(periodsWith('all'))).periods
+      .filter(({ cause }) => cause !== 'bypassed')
+      .map(lasting),
     claims: [
       ...carried,
       ...faults.map((one) => claimOf(peer_id, lasting(one), end)),

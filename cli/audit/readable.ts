@@ -1,5 +1,6 @@
 /** The plaintext of a bundle's report by pair of sites: the packets that the gateways counted, and the time that no counter watched. */
 
+import { lastStart } from '../../projections/history/episodes.ts';
 import type { Claim } from '../../projections/history/service-times.ts';
 import { joined, lengthOf } from '../../projections/history/stretches.ts';
 import type { Terms } from '../../projections/history/terms.ts';
@@ -8,16 +9,28 @@ import { compareTexts } from '../../projections/verdict/spans.ts';
 import type { Opening } from '../../src/audit/summary.ts';
 import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { isOlder } from '../../src/vocabulary/version.ts';
 import type { Findings } from './findings.ts';
 import type { SiteIndex } from './sites.ts';
 
 /** Of one row. */
 const MAX_CAUSES = 3;
+/** The causes of a bypass under a running agent, and the first release that records its count. */
+const WATCHED = ['exit_down', 'tunnel_blocked', 'standby_only'];
+const COUNTS_FROM = '2.0.0';
 
 const timesOf = (all: readonly Claim[]) => joined(all.map(({ from, until }) => ({ from, until })));
 
 /** A gateway counts by service, so the traffic through a hub belongs to the pair of the hub and the branch. */
-function byPair({ plaintext = [], times, collected }: Findings, terms: Terms, index: SiteIndex) {
+function byPair({ plaintext = [], times, collected, members }: Findings, terms: Terms, index: SiteIndex) {
+  const records = new Map(members.map(({ peer_id, record }) => [peer_id, record]));
+  /** The agent's rules were in place and it recorded their counts, so the bypass itself adds nothing. */
+  function isWatched({ peer_id, basis, cause, from }: Claim): boolean {
+    const record = records.get(peer_id);
+    if (basis !== 'state' || !WATCHED.includes(cause) || typeof record !== 'object') return false;
+    const start = lastStart(record.log, record.log.positionAt(from));
+    return start?.type === 'agent.started' && !isOlder(start.data.version, COUNTS_FROM);
+  }
   const { planOf, nameOf } = indexRoster(collected.roster);
   const networks = terms.networks.map(({ value, from }) => ({ ...value, from, bits: bitsOf(value.cidr) }));
   /** The last site that had the network. The correction of a typo names it only afterwards. */
@@ -29,7 +42,7 @@ function byPair({ plaintext = [], times, collected }: Findings, terms: Terms, in
   const routes = Map.groupBy(terms.routes, ({ value }) => value.service_id);
   const all = [...plaintext, ...times.filter(({ traffic }) => traffic === 'unknown')].flatMap((claim) => {
     const { service_id, peer_id, lost, from } = claim;
-    if (routes.get(service_id)?.every(({ value }) => value.isToInternet)) return [];
+    if (isWatched(claim) || routes.get(service_id)?.every(({ value }) => value.isToInternet)) return [];
     const { entry = peer_id, exits: [exit = ''] = [] } = planOf(service_id, { from: isoTime(from) }) ?? {};
     const [source, far] = [index.siteOf(lost ? peer_id : entry, from), index.siteOf(exit, from)];
     const owners = lost?.networks.map((cidr) => ownerOf(cidr, lost.ms) ?? far);

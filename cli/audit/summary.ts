@@ -1,6 +1,5 @@
 /** The figures of a bundle's report: `periods.csv`, and the summary from which its page is made. */
 
-import { Fold } from '../../projections/fold.ts';
 import { beginning, changesIn, foldAt } from '../../projections/history/past.ts';
 import { matrixOf } from '../../projections/history/reach.ts';
 import { evidenceOf, plaintextTimes, type Traffic } from '../../projections/history/service-times.ts';
@@ -115,7 +114,7 @@ export async function openingOf(findings: Findings) {
   const { own, range } = findings;
   const terms = termsIn(own);
   const index = indexSites(findings, terms);
-  const from = { ...beginning(), fold: new Fold(own.claims()) };
+  const from = beginning(undefined, own.claims());
   const { fold } = await foldAt(changesIn(own), { hlc: endOfMs(range.until) }, { from });
   const opening: Opening = {
     sites: sitesOf(findings, terms, index),

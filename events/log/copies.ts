@@ -23,7 +23,9 @@ export function createCopyStore(
   queries: RowQueries,
   durably: (run: () => void) => void,
 ): CopyStore {
-  const exists = () => queries.get("SELECT 1 FROM sqlite_schema WHERE name = 'copied_pages'") !== undefined;
+  let isCreated = false;
+  const exists = () =>
+    (isCreated ||= queries.get("SELECT 1 FROM sqlite_schema WHERE name = 'copied_pages'") !== undefined);
   return {
     entry(origin, upTo = Number.MAX_SAFE_INTEGER): PageEntry | undefined {
       if (!exists()) return undefined;

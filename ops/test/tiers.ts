@@ -179,6 +179,7 @@ const SOAKED = [
   'kernel/reconcilers/sequences',
   'simulation/cluster/layouts',
   'simulation/cluster/local-networks',
+  'simulation/cluster/measured',
   'simulation/cluster/repeats',
   'simulation/cluster/second-paths',
   'simulation/cluster/site-paths',

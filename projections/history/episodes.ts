@@ -25,6 +25,8 @@ export type Episode = Omit<EventData['condition.ended'], 'until'> & {
 
 export interface EpisodeQuestion {
   readonly entity?: string;
+  /** Adds the counts of bypassed packets. The bypass itself has other events. */
+  readonly withBypasses?: boolean | undefined;
   readonly since?: Moment | undefined;
   readonly until?: Moment | undefined;
 }
@@ -96,7 +98,8 @@ export function* eachEpisode(
   const offer = (episode: Episode): void => {
     const isLater = until !== undefined && Date.parse(episode.since) > until.ms;
     const isEarlier = since !== undefined && episode.until !== null && Date.parse(episode.until) < since.ms;
-    if (!isLater && !isEarlier) take(episode);
+    const isWanted = question.withBypasses || episode.traffic?.outcome !== 'bypassed';
+    if (isWanted && !isLater && !isEarlier) take(episode);
   };
   const open = new Map<string, Episode>();
   /** By code and subject, within a run. */

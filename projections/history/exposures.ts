@@ -104,6 +104,24 @@ const networksIn = ({ data }: AnyEvent): readonly string[] =>
       ? [data.dest_cidr ?? '']
       : [];
 
+/** The positions of the changes of networks that take none away. Comparing the routes of all sites for each would be quadratic. */
+function* additionsIn(log: ExposureLog): Work<ReadonlySet<number>> {
+  const [siteOf, held] = [new Map<string, string | null>(), new Map<string, readonly string[]>()];
+  const additions = new Set<number>();
+  for (const page of log.pages({ types: ['peer.site_set', 'peer.client_networks_set'] })) {
+    for (const { type, entity, data, position } of page) {
+      if (type === 'peer.site_set') siteOf.set(entity, data.site_id);
+      if (type !== 'peer.client_networks_set') continue;
+      const owners = [entity, siteOf.get(entity) ?? entity];
+      const before = owners.flatMap((owner) => held.get(owner) ?? []);
+      if (before.every((cidr) => data.client_networks.includes(cidr))) additions.add(position);
+      for (const owner of owners) held.set(owner, data.client_networks);
+    }
+    yield;
+  }
+  return additions;
+}
+
 /** The events of these types, and then the updates that set a route's network. Most updates change only a priority. */
 function* withNetworks(log: ExposureLog, types: readonly string[]): Generator<readonly AnyEvent[]> {
   yield* servicePages(log, { types: types.filter((type) => type !== 'route.updated') });
@@ -193,8 +211,11 @@ export function* exposuresOf(
 ): Work<readonly AuditedPeriod[]> {
   const { entering, wanted, network } = question;
   const [[siteRoute] = []] = log.pages({ types: ['route.site_added', 'site.services_retired'], limit: 1 });
+  const additions = yield* additionsIn(log);
   const isCause = (event: AnyEvent): boolean =>
-    mayExpose(event) && (isOfSites(event) ? siteRoute !== undefined : wanted.has(serviceOf(event)));
+    mayExpose(event) &&
+    !additions.has(event.position) &&
+    (isOfSites(event) ? siteRoute !== undefined : wanted.has(serviceOf(event)));
   const causes = new Map<string, AnyEvent>();
   for (const page of withNetworks(log, Object.keys(REASONS))) {
     for (const event of page) if (isCause(event)) causes.set(event.entity, event);

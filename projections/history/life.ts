@@ -104,7 +104,10 @@ export interface Life {
 
 const MAX_DENIES = 10;
 /** Routine that would bury the changes. */
-const ROUTINE = new Set(['credential.used', 'handshake.succeeded']);
+const isRoutine = ({ type, data }: AnyEvent): boolean =>
+  type === 'credential.used' ||
+  type === 'handshake.succeeded' ||
+  ('traffic' in data && data.traffic?.outcome === 'bypassed');
 /** These decide whether the ends of a service are members. */
 const MEMBERSHIP = [
   'cluster.created',
@@ -312,7 +315,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   for (const { id: entity } of typeof of === 'string' ? [] : of)
     for (const pages of [withoutRepeats(log, log.pages({ entity, stream: 'local' })), dampedOf(log, entity)])
       for (const page of pages) {
-        for (const event of page) if (!ROUTINE.has(event.type)) keep({ event, ms: happenedAt(log, event) });
+        for (const event of page) if (!isRoutine(event)) keep({ event, ms: happenedAt(log, event) });
         yield;
       }
   for (const { kind, id } of typeof of === 'string' ? [] : of)

@@ -1,6 +1,7 @@
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { StoredEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
+import type { Claim } from '../../events/roles/claims.ts';
 import { type ChainLog, lastOfChain, pagesOf, type Run } from '../../events/time/two-times.ts';
 import { inSlices, type Work } from '../../src/scheduling/slices.ts';
 import type { Hlc, Position } from '../../src/vocabulary/brand.ts';
@@ -14,6 +15,8 @@ export type Moment = { readonly position: Position } | { readonly hlc: Hlc } | u
 /** The part of a log that replay reads; an offline copy serves as well as a running agent's. */
 export interface EventSource extends ChainLog {
   stored(filter: Pick<ReadFilter, 'after' | 'until' | 'types'>): IterableIterator<readonly StoredEvent[]>;
+  /** A fold that has the claims from its start need not judge the roles again at each of them. */
+  claimsUpTo?(position: Position | undefined): readonly Claim[];
   /** Ends the work when nobody waits for its answer. */
   readonly signal?: AbortSignal | undefined;
   /** A state with no event after the moment, from the waypoints (waypoints.ts). Without them every fold starts at the first event. */
@@ -23,7 +26,8 @@ export interface EventSource extends ChainLog {
 }
 
 /** Most events of a log are local, and no fold reads those. The positions of its states are those of their last changes. */
-export const changesIn = (log: Pick<LogReader, 'chain' | 'chains' | 'stored'>): EventSource => ({
+export const changesIn = (log: Pick<LogReader, 'chain' | 'chains' | 'stored' | 'claims'>): EventSource => ({
+  claimsUpTo: log.claims,
   chain: log.chain,
   chains: log.chains,
   stored: (filter) => log.stored({ ...filter, stream: 'config' }),
@@ -54,8 +58,8 @@ export interface Past {
   events: number;
 }
 
-export const beginning = (trusts?: Trusts): Past => ({
-  fold: new Fold(undefined, trusts),
+export const beginning = (trusts?: Trusts, claims?: readonly Claim[]): Past => ({
+  fold: new Fold(claims, trusts),
   position: 0 as Position,
   hlc: null,
   last_change: null,
@@ -130,8 +134,10 @@ export function* advance(
 
 /** The views at a moment, on a fold of their own. Starts at the nearest waypoint. */
 export async function foldAt(log: EventSource, moment: Moment, options: FoldOptions = {}): Promise<Past> {
+  const claims = () => (moment && 'hlc' in moment ? undefined : log.claimsUpTo?.(moment?.position));
   const past =
-    (log.startFor ? await log.startFor(moment, options) : options.from) ?? beginning(options.trusts);
+    (log.startFor ? await log.startFor(moment, options) : options.from) ??
+    beginning(options.trusts, claims());
   if (moment !== undefined && 'hlc' in moment) {
     // An old event of another peer can be at any position, so the chains are read.
     const { runs, position } = cutAt(log, moment);

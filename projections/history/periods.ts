@@ -353,20 +353,24 @@ function* countedPeriods(log: PeriodLog, question: PeriodQuestion): Work<Periods
   const wanted = services && new Set(services);
   let periods: Period[] = [];
   let count = 0;
-  yield* eachEpisode(log, { ...scope, since, until }, ({ entity, traffic, times, ...episode }) => {
-    if (traffic === undefined || wanted?.has(entity) === false) return;
-    const { on_failure, ...counted } = traffic;
-    const more = episode.isPartial ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
-    const period = {
-      service_id: entity,
-      ...countedLapse(counted, on_failure, more),
-      from: episode.since,
-      until: episode.until,
-    };
-    if (question.counts?.(period) === false) return;
-    count += 1;
-    if (periods.push(period) >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
-  });
+  yield* eachEpisode(
+    log,
+    { ...scope, since, until, withBypasses: question.isAudit },
+    ({ entity, traffic, times, ...episode }) => {
+      if (traffic === undefined || wanted?.has(entity) === false) return;
+      const { on_failure, ...counted } = traffic;
+      const more = episode.isPartial ? 'at least ' : times > 1 ? `${times} times, in all ` : '';
+      const period = {
+        service_id: entity,
+        ...countedLapse(counted, on_failure, more),
+        from: episode.since,
+        until: episode.until,
+      };
+      if (question.counts?.(period) === false) return;
+      count += 1;
+      if (periods.push(period) >= 2 * limit) periods = periods.sort(oldestFirst).slice(-limit);
+    },
+  );
   return { periods, period_count: count };
 }
 

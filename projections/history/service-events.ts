@@ -7,7 +7,7 @@
 import { CATALOGUE } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
 import type { LogReader, ReadFilter } from '../../events/log/contract.ts';
-import type { Position } from '../../src/vocabulary/brand.ts';
+import type { PeerId, Position, ServiceId } from '../../src/vocabulary/brand.ts';
 import { fullChoice } from '../../src/vocabulary/net/route-choice.ts';
 import { RELEASED_FIELDS } from '../../src/vocabulary/service-settings.ts';
 import { LAYOUT_TYPES } from '../../src/vocabulary/sites.ts';
@@ -48,8 +48,10 @@ interface Reading {
   readonly fold: Fold;
   readonly claims: number;
   last: AnyEvent | undefined;
-  /** Of the transaction that is being read. */
-  cause: AnyEvent | undefined;
+  /** The transaction that is being read. It is not folded yet. */
+  transaction: AnyEvent[];
+  /** By new site, the cause of its connections, until they are derived. */
+  readonly joins: Map<string, AnyEvent>;
   connections: Connections;
   readonly events: AnyEvent[];
   readonly byService: Map<string, AnyEvent[]>;
@@ -57,14 +59,19 @@ interface Reading {
 
 const ENDS = ['name', 'source_peer_id', 'target_peer_id'] as const;
 
-function endTransaction(reading: Reading): void {
-  const { fold, cause, connections: was } = reading;
-  if (cause === undefined) return;
-  const is = fold.connections();
-  Object.assign(reading, { cause: undefined, connections: is });
+/** @param last the cause of whatever no new site explains */
+function derive(reading: Reading, last = [...reading.joins.values()].at(-1)): void {
+  const { fold, joins, connections: was, events } = reading;
+  if (last === undefined) return;
+  const [is, earlier] = [fold.connections(), events.length];
+  reading.connections = is;
   function imply(service: string, type: string, data: object, entity = service): void {
+    const { from = '', to = '' } = is.byId.get(service as ServiceId) ?? {};
+    const [cause = last] = [from, to]
+      .flatMap((site) => joins.get(site) ?? [])
+      .sort((a, b) => b.position - a.position);
     const event = { ...cause, type, entity, data } as AnyEvent;
-    reading.events.push(event);
+    events.push(event);
     reading.byService.getOrInsert(service, []).push(event);
   }
   for (const id of was.byId.keys())
@@ -95,6 +102,30 @@ function endTransaction(reading: Reading): void {
         imply(id, 'route.site_added', { ...data, source_site_id, dest_site_id, ...fullChoice(route) }, key);
     }
   }
+  for (const event of events.splice(earlier).sort((a, b) => a.position - b.position)) events.push(event);
+  joins.clear();
+}
+
+/** Deriving the connections costs as much as there are sites. A new site changes no other connection, so a series of them shares that work. */
+function endTransaction(reading: Reading): void {
+  const events = reading.transaction.splice(0);
+  const causes = events.filter(isCause);
+  const site = causes.find(({ type }) => type === 'site.created')?.entity;
+  const isJoin = causes.every(({ type, entity, data }) =>
+    type === 'peer.site_set'
+      ? data.site_id === site &&
+        reading.fold.peers.history(entity as PeerId)?.registers.stamps.site_id === undefined
+      : entity === site,
+  );
+  if (!isJoin || events.some(({ type }) => type.startsWith('service.'))) derive(reading);
+  let cause: AnyEvent | undefined;
+  for (const event of events) {
+    // A change of the sites explains more than the bookkeeping that follows it.
+    const isFirst = cause === undefined || !/^service\.|_retired$/.test(event.type);
+    if (reading.fold.apply(event) && isCause(event) && isFirst) cause = event;
+  }
+  if (cause && isJoin && site) reading.joins.set(site, cause);
+  else if (cause) derive(reading, cause);
 }
 
 const readings = new WeakMap<ServiceLog['claims'], Reading>();
@@ -115,7 +146,8 @@ function* read(log: ServiceLog): Generator<readonly AnyEvent[], Reading | undefi
       fold,
       claims: claims.length,
       last: undefined,
-      cause: undefined,
+      transaction: [],
+      joins: new Map(),
       connections: NO_CONNECTIONS,
       events: [],
       byService: new Map(),
@@ -128,12 +160,11 @@ function* read(log: ServiceLog): Generator<readonly AnyEvent[], Reading | undefi
     for (const event of page) {
       if (event.correlation_id !== reading.last?.correlation_id) endTransaction(reading);
       reading.last = event;
-      // A change of the sites explains more than the bookkeeping that follows it.
-      const isFirst = reading.cause === undefined || !/^service\.|_retired$/.test(event.type);
-      if (reading.fold.apply(event) && isCause(event) && isFirst) reading.cause = event;
+      reading.transaction.push(event);
     }
     if (page.length > 0) continue;
     endTransaction(reading);
+    derive(reading);
     return reading;
   }
 }

@@ -146,7 +146,7 @@ function statesOf(
 
 /** The state of each service's own traffic. A network that has no route is no part of that traffic. */
 export function serviceTimes(roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] {
-  const own = claims.filter(({ basis }) => basis !== 'routes');
+  const own = claims.filter(({ basis, cause }) => basis !== 'routes' && cause !== 'bypassed');
   return statesOf(termsOf(roster, range, own), (open) =>
     // A count says nothing about the rest of the traffic.
     open.some(({ basis }) => basis === 'state') ? best(open, byExtent) : undefined,
@@ -156,10 +156,6 @@ export function serviceTimes(roster: Roster, range: Stretch, claims: readonly Cl
 /** The same by the rules of 1.10, with which its bundles still verify: the gravest claim counts, even if it is partial. */
 export const releasedTimes = (roster: Roster, range: Stretch, claims: readonly Claim[]): readonly Claim[] =>
   statesOf(termsOf(roster, range, claims), (open) => best(open, byTraffic));
-
-/** The agent's rules were in place, and counted every packet that left. So the claim itself adds nothing to that count. */
-export const isWatched = ({ basis, cause }: Claim): boolean =>
-  basis === 'state' && ['exit_down', 'tunnel_blocked', 'standby_only'].includes(cause);
 
 export const evidenceOf = ({ basis }: Claim) => (basis === 'count' ? 'counted' : 'possible');
 

@@ -5,7 +5,7 @@ import { inOrderOfEffect } from '../../events/time/refetched.ts';
 import { upTo } from '../../events/time/two-times.ts';
 import { pauseIfDue } from '../../src/scheduling/slices.ts';
 import type { Span } from '../../src/vocabulary/time/moment.ts';
-import { Fold } from '../fold.ts';
+import type { Fold } from '../fold.ts';
 import { beginning, changesIn, foldAt } from './past.ts';
 
 export interface State {
@@ -21,7 +21,7 @@ export interface State {
 export async function* statesOver(log: LogReader, { first, last }: Span): AsyncGenerator<State> {
   const start = upTo(log, { first, last: first }, 'effect');
   const { fold } = await foldAt(changesIn(log), start, {
-    from: { ...beginning(), fold: new Fold(log.claims()) },
+    from: beginning(undefined, log.claims()),
   });
   let request: State & { readonly events: StoredEvent[] } = { fold, ms: first, events: [] };
   const after = log.positionAt(first);

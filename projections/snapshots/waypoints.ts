@@ -36,7 +36,7 @@ function* withRows(past: Past): Work<Past> {
 }
 
 /** A log with stored states along it, so that a past state costs the same however long the log is. */
-export interface Waypoints extends Required<Omit<EventSource, 'signal'>> {
+export interface Waypoints extends Required<Omit<EventSource, 'signal' | 'claimsUpTo'>> {
   /** Call when the log has grown. */
   keepUp(): void;
   /** Drops every waypoint; they are written again. */

@@ -3,10 +3,11 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Finding } from '../health/contract.ts';
 import { evaluate } from '../health/evaluate.ts';
-import type { Facts } from '../health/facts.ts';
+import type { DeviationFacts, Facts } from '../health/facts.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import { createTimeShare } from '../scheduling/time-share.ts';
 import type { Clock } from '../vocabulary/clock.ts';
+import { deviationText } from '../vocabulary/text/deviation-text.ts';
 import { createConditionRecord } from './condition-record.ts';
 
 /** Deviations are looked at so often. Their facts cost nothing while there are none. */
@@ -29,6 +30,19 @@ export interface ConditionWatchDeps {
   readonly recordAtOnce: (events: readonly AnyNewEvent[]) => void;
   readonly logger: { warn(fields: object, text: string): void };
 }
+
+/** A bypass is no condition, because its service's state tells of it. Only the audit report reads its count. */
+const countOfBypass = (deviation: DeviationFacts): Finding => ({
+  ...({ code: 'traffic-bypassed', severity: 'info', area: 'services' } as const),
+  ...{
+    subject: deviation.name,
+    text: deviationText(deviation.name, deviation),
+    deviation,
+    steps: [],
+    remedy: '',
+    symptoms: [],
+  },
+});
 
 export function createConditionWatch({
   clock,
@@ -74,7 +88,9 @@ export function createConditionWatch({
   function review(write: typeof record, more = (): readonly AnyNewEvent[] => []): void {
     const traffic = facts.traffic();
     const deviating = traffic.deviations?.length ? evaluate(traffic).findings : [];
-    const events = [...history.review([...deviating, ...standing]), ...more()];
+    const bypasses =
+      traffic.deviations?.filter(({ outcome }) => outcome === 'bypassed').map(countOfBypass) ?? [];
+    const events = [...history.review([...deviating, ...bypasses, ...standing]), ...more()];
     if (events.length > 0) write(events);
   }
 

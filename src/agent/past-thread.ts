@@ -8,21 +8,18 @@ import { installedPath } from '../installation.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 
-export interface PastLimits {
-  readonly ms: number;
-  readonly heapMiB: number;
-}
-
 /** The command line waits for 30 s. The state of 100,000 routes has 100 MB. */
-const LIMITS: PastLimits = { ms: 25_000, heapMiB: 256 };
+export const PAST_LIMITS = {
+  ms: 25_000,
+  heapMiB: 256,
+  program: import.meta.url.endsWith('.ts') ? 'src/api/past/thread.ts' : 'dist/cli/past.cjs',
+};
 /** V8 would let this part alone grow to 48 MiB. */
 const YOUNG_MIB = 12;
 /** A person's next question comes within this time. */
 const IDLE_MS = 20_000;
 
-const PROGRAM = import.meta.url.endsWith('.ts') ? 'src/api/past/thread.ts' : 'dist/cli/past.cjs';
-
-export function createPastThread(path: string, clock: Clock, limits = LIMITS): PastThread | undefined {
+export function createPastThread(path: string, clock: Clock, limits = PAST_LIMITS): PastThread | undefined {
   let worker: Worker | undefined;
   let queue: Promise<unknown> = Promise.resolve();
   let cancelIdle = () => {};
@@ -36,7 +33,7 @@ export function createPastThread(path: string, clock: Clock, limits = LIMITS): P
 
   function start(): Worker {
     const resourceLimits = { maxOldGenerationSizeMb: limits.heapMiB, maxYoungGenerationSizeMb: YOUNG_MIB };
-    const started = new Worker(installedPath(PROGRAM), { workerData: { path }, resourceLimits });
+    const started = new Worker(installedPath(limits.program), { workerData: { path }, resourceLimits });
     started.unref();
     return started.on('error', () => {
       if (worker === started) worker = undefined;

@@ -62,7 +62,7 @@ function services({ services: all, opening: bySite }: ReportSummary): Html {
 ${table(['Service', 'Entry', ...heads], all.map(serviceRow), 'No service existed in this period.')}
 <p class="note">The first five times add up to the life of the service. Encrypted: Arctic carried the traffic of its routes. Rejected: Arctic blocked
 traffic that it could not carry. Failed: the exit was silent, a gateway dropped packets, or connections did not open. Bypassed: traffic was not encrypted. Unknown: no record
-proves what happened. ${bySite?.matrix ? 'Counted: the time with counted plaintext. Possible: traffic was bypassed while no counter watched. Both include networks without a route, so they' : 'Counted and Possible: the time with plaintext, as above. It includes networks that had lost their route, so it'} may overlap the
+proves what happened. ${bySite?.matrix ? 'Counted: the time with counted plaintext. Possible: traffic was bypassed, and no packet was counted. Both include networks without a route, so they' : 'Counted and Possible: the time with plaintext, as above. It includes networks that had lost their route, so it'} may overlap the
 other five. Partial: only some networks, protocols or connections are known to be affected. The file periods.csv lists every period with its cause.</p>`;
 }
 

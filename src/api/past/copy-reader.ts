@@ -34,8 +34,6 @@ const PAGE = 256;
 function pagesOver(copies: Pick<CopyStore, 'entry' | 'content'>, member: PeerId, { from, until }: Stretch) {
   const pages: { readonly text: string; readonly state: string; readonly until: number }[] = [];
   let isCut = false;
-  // The gap before a start depends on the run before it.
-  let startsBefore = 0;
   for (let entry = copies.entry(member); entry;) {
     const { text } = copies.content(member, entry.number);
     const hasStart = text.includes(START);
@@ -45,7 +43,7 @@ function pagesOver(copies: Pick<CopyStore, 'entry' | 'content'>, member: PeerId,
       isCut = true;
     }
     pages.push({ ...entry, text });
-    if (hasStart && entry.until < from && ++startsBefore === 2) break;
+    if (hasStart && entry.until < from) break;
     entry = parent;
   }
   return { pages: pages.reverse(), isCut };

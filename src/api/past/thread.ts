@@ -7,7 +7,6 @@ import { createRowQueries } from '../../../events/log/row-queries.ts';
 import { openDatabaseReadOnly } from '../../../events/log/schema.ts';
 import { createWaypointStore } from '../../../events/log/waypoints.ts';
 import { RUNNING } from '../../../events/time/gaps.ts';
-import { Fold } from '../../../projections/fold.ts';
 import { createDirectory } from '../../../projections/history/directory.ts';
 import { contestedFields } from '../../../projections/history/explain.ts';
 import { beginning, changesIn, foldAt } from '../../../projections/history/past.ts';
@@ -41,11 +40,11 @@ async function contextOf({ present }: ToThread): Promise<PastContext> {
     onProblem() {},
   });
   const snapshot = loadSnapshot({ latest: log.latestSnapshot }, log.head, () => {});
-  const from = { ...beginning(), ...(snapshot ?? { fold: new Fold(log.claims()) }) };
+  const from = snapshot && { ...beginning(), ...snapshot };
   const { fold: views } = await foldAt(changesIn(log), undefined, { from });
   const own = { log, views, directory: createDirectory(log, views) };
   return {
-    ...{ ...own, ...present, history: waypoints },
+    ...{ ...own, ...present, history: { ...waypoints, claimsUpTo: log.claims } },
     contested: (event) => contestedFields(views, event),
     logOf: copiedLogs(own, createCopyStore(db, queries, readOnly), present),
   };

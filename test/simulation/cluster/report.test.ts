@@ -108,7 +108,9 @@ t.test('the reports on adjacent ranges add up', async (t) => {
 
 t.test('packets were counted only for the bypassed service', async (t) => {
   t.strictSame(
-    whole.readable.filter(({ ms }) => ms > 35_000).map(({ from, to }) => `${from.name} to ${to[0].name}`),
+    whole.readable
+      .filter(({ packets }) => packets > 0)
+      .map(({ from, to }) => `${from.name} to ${to[0].name}`),
     ['hq to rome'],
   );
   t.match(fileOf('part-0', 'report.html'), 'No. The gateways counted no unencrypted packet');

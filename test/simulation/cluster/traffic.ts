@@ -7,7 +7,7 @@ import type { Account } from './usage.ts';
 
 /** In each direction and family. */
 const BYTES_PER_MS = { tcp: 24, udp: 3 };
-const PACKETS_PER_MS = { tcp: 0.002, udp: 0.02 };
+export const PACKETS_PER_MS = { tcp: 0.002, udp: 0.02 };
 /** ops/docs/failover.md: a connection waits so long, and so long once a fallback exit has taken over. */
 const RESUME_MS = 300_000;
 const FALLBACK_MS = 30_000;

@@ -1,70 +1,94 @@
 import t from 'tap';
-import { availabilityOf, statesIn } from '../../../projections/history/availability.ts';
+import { availabilityOf, withHolders } from '../../../projections/history/availability.ts';
+import { hostStates } from '../../../projections/history/hearing.ts';
 import { percentText } from '../../../src/audit/report-opening.ts';
 import { isoTime } from '../../../src/vocabulary/time/hlc.ts';
 
-const LIFE = { from: 0, until: 100 };
-const gateway = (peer_id: string, from = 0, until = 100) => ({ peer_id, from, until });
-const outage = (site_ids: string[], from: number, until: number | null, more = {}) =>
-  statesIn({
-    ...{ cause: 'peer-unreachable', site_ids, consequences: [] },
-    ...{ from: isoTime(from), until: until === null ? null : isoTime(until), ...more },
-  });
-const unknown = (peer_id: string, from: number, until: number) => [
-  { peer_id, state: 'unknown', from, until },
-];
-const of = (gateways, ...states) =>
-  availabilityOf(LIFE, gateways, (id) => states.flat().filter(({ peer_id }) => peer_id === id));
-const NONE = { down: 0, possibly_down: 0, unknown: 0, available: 0, outages: 0 };
-
-t.test('a site with two gateways is down only while neither is heard', async (t) => {
-  const both = [gateway('a'), gateway('b')];
-  t.strictSame(of(both, outage(['a'], 10, 50)), { ...NONE, available: 100 });
-  t.strictSame(of(both, outage(['a'], 10, 50), outage(['b'], 40, 60)), {
-    ...NONE,
-    available: 90,
-    down: 10,
-    outages: 1,
-  });
-  t.strictSame(of(both, outage(['a'], 10, 50), unknown('b', 0, 100)), {
-    ...NONE,
-    available: 60,
-    unknown: 40,
-  });
+/** Times are in seconds. Each branch has a service to the hub, and `a` has one to `b`. */
+const at = (s: number | null) => (s === null ? null : isoTime(1_000 * s));
+const always = { from: at(0), until: null };
+const ROSTER = {
+  members: ['hq', 'a', 'b'].map((id) => ({ id, name: id, ...always })),
+  services: ['a hq', 'b hq', 'a b'].map((id) => {
+    const [entry, ...exits] = id.split(' ');
+    return { id, name: id, ...always, plans: [{ from: at(0), entry, exits }] };
+  }),
+};
+const silence = (id: string, from: number, until: number | null, noticed = from + 1) => ({
+  ...{ code: 'peer-unreachable', about: { id }, since: at(from), until: at(until), began_by: at(noticed) },
+});
+const lan = (from: number, until: number) => ({
+  ...{ code: 'site-lan-unreachable', severity: 'critical', since: at(from), until: at(until) },
+});
+const downtime = (cause: string, from: number, until: number) => ({
+  cause,
+  from: at(from),
+  until: at(until),
 });
 
-t.test('a replaced gateway is one outage, with the time in which the site had none', async (t) => {
-  t.strictSame(of([gateway('a', 0, 50), gateway('b', 70)], outage(['a'], 30, null)), {
-    ...NONE,
-    available: 60,
-    down: 40,
-    outages: 1,
-  });
+/** The figures of a site that differ from zero, apart from its available time. */
+function figures(records, gateways: readonly string[], holders = []) {
+  const accounts = ROSTER.members.map(({ id }) => ({ peer_id: id, conditions: [], ...records[id] }));
+  const life = { from: 0, until: 1_000_000 };
+  const statesOf = withHolders(hostStates(ROSTER, accounts), { holders });
+  const found = availabilityOf(
+    life,
+    gateways.map((peer_id) => ({ peer_id, ...life })),
+    statesOf,
+  );
+  return Object.fromEntries(
+    ['down', 'possibly_down', 'unknown'].flatMap((state) =>
+      found[state] ? [[state, found[state] / 1_000]] : [],
+    ),
+  );
+}
+const ofAll = (records) => ['hq', 'a', 'b'].map((id) => figures(records, [id]));
+
+t.test('a site is down only while no member hears it', async (t) => {
+  const link = { a: { conditions: [silence('b', 100, 200)] }, b: { conditions: [silence('a', 100, 200)] } };
+  t.strictSame(ofAll(link), [{}, {}, {}], 'a dead link has a detour');
+  t.strictSame(ofAll({ ...link, hq: { conditions: [silence('a', 150, 300)] } }), [{}, { down: 50 }, {}]);
+  const idle = { conditions: [silence('a', 100, 200, 130)] };
+  t.strictSame(
+    ofAll({ hq: idle, b: idle }),
+    [{}, { down: 70, possibly_down: 30 }, {}],
+    'an idle site has bounds',
+  );
 });
 
-t.test('time without a record is unknown, unless another host missed the site', async (t) => {
-  t.strictSame(of([gateway('a')], unknown('a', 20, 100), outage(['a'], 30, null)), {
-    ...NONE,
-    available: 20,
-    unknown: 10,
-    down: 70,
-    outages: 1,
-  });
+t.test('a member that does not run is no witness', async (t) => {
+  const stopped = { downtimes: [downtime('agent_stopped', 100, 200)] };
+  const hq = { conditions: [silence('a', 99, 201), silence('b', 99, 201)] };
+  t.strictSame(ofAll({ hq, a: stopped, b: stopped }), [{}, { down: 100 }, { down: 100 }]);
+  const gone = { ends_at: at(100) };
+  const lasting = { conditions: [silence('a', 100, null), silence('b', 100, null)] };
+  t.strictSame(ofAll({ hq: lasting, a: gone, b: gone }), [{}, { down: 900 }, { down: 900 }]);
 });
 
-t.test('an idle site, and a link with no end to blame, have bounds', async (t) => {
-  const idle = outage(['a'], 10, 50, { began_by: isoTime(35) });
-  t.strictSame(of([gateway('a')], idle), { ...NONE, available: 60, possibly_down: 25, down: 15, outages: 1 });
-  t.strictSame(of([gateway('a')], outage(['a', 'b'], 10, 50)), {
-    ...NONE,
-    available: 60,
-    possibly_down: 40,
-    outages: 1,
-  });
+t.test('a crash is dated by the last packet, and a lost record by the other members', async (t) => {
+  const witness = { conditions: [silence('hq', 150, 200)] };
+  for (const cause of ['agent_crashed', 'log_restored'])
+    t.strictSame(ofAll({ hq: { downtimes: [downtime(cause, 20, 200)] }, a: witness, b: witness }), [
+      { down: 50 },
+      {},
+      {},
+    ]);
+  t.strictSame(figures({ a: { ends_at: at(400) } }, ['a']), { unknown: 600 }, 'its LAN is unknown');
 });
 
-t.test('another fault is no outage, and a short outage is not rounded away', async (t) => {
-  t.strictSame(outage(['a'], 10, 50, { cause: 'no_route' }), []);
+t.test('a site is down without its LAN, and a pair only if no gateway can serve it', async (t) => {
+  t.strictSame(ofAll({ a: { conditions: [lan(100, 140)] } }), [{}, { down: 40 }, {}]);
+  const stopped = (from: number, until: number) => ({ downtimes: [downtime('agent_stopped', from, until)] });
+  t.strictSame(figures({ a: stopped(10, 50), b: stopped(40, 60) }, ['a', 'b']), { down: 10 });
+  const holders = [{ id: 'a', from: at(0), until: at(110) }];
+  t.strictSame(
+    figures({ a: { conditions: [lan(100, 140)] } }, ['a', 'b'], holders),
+    { down: 10 },
+    'until the failover',
+  );
+});
+
+t.test('a short outage is not rounded away', async (t) => {
   t.strictSame(
     [percentText(1e10 - 1, 1e10), percentText(7, 7), percentText(29, 100)],
     ['99.999', '100.000', '29.000'],

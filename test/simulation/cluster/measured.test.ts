@@ -1,0 +1,149 @@
+/** The measured figures of `history` and the audit report, beside the staged faults and the clients' own record. */
+import { spawnSync } from 'node:child_process';
+import { join } from 'node:path';
+import t from 'tap';
+import { iso } from '../../cluster/ask-past.ts';
+import { linesOf } from '../../cluster/plan.ts';
+import { run } from '../../cluster/world.ts';
+import { seeds } from '../../seeds.ts';
+import { temporaryDirectory } from '../../unit/events/given-log.ts';
+import { withSimulatedCluster } from './cluster.ts';
+import { LAYOUT_PLAN } from './plans.ts';
+import { PACKETS_PER_MS } from './traffic.ts';
+
+t.setTimeout(3_600_000);
+const ACCURACY_MS = 2_000;
+const FAULTS = ['cut', 'kill', 'stop', 'part', 'bypass'] as const;
+/** With `ARCTIC_LONG=1` the faults spread over a week. */
+const [ROUNDS, PAUSE_MS] = process.env['ARCTIC_LONG'] ? [8, (7 * 86_400_000) / 40] : [1, 45_000];
+const { sites, workloads } = LAYOUT_PLAN;
+const sum = (all: readonly number[]): number => all.reduce((a, b) => a + b, 0);
+
+async function stage(cluster, seed: number, directory: string) {
+  const { acts, sleep, now } = cluster;
+  let state = seed;
+  const draw = (count: number): number => {
+    state = (state * 48_271 + 11) % 2_147_483_647;
+    return state % count;
+  };
+  const at = (site: string, line: string) => run(cluster, site, ...line.split(' '));
+  const outages: { site: string; from: number; until: number }[] = [];
+  async function down(site: string, begin: () => Promise<() => Promise<unknown>>) {
+    const from = now();
+    const end = await begin();
+    await sleep(15_000 + draw(45_000));
+    await end();
+    outages.push({ site, from, until: now() });
+  }
+  const ended = (site: string, how: string) => () => acts.stop(site, how).then(() => () => acts.start(site));
+  async function report(name: string, from: number, until: number) {
+    const file = join(directory, `${name}.tar.gz`);
+    await at('hq', `audit export --all --file ${file} --since ${iso(from)} --until ${iso(until)}`);
+    const { stdout } = spawnSync('tar', ['-xzOf', file, 'arctic-audit/report.json'], { encoding: 'utf8' });
+    const history = JSON.parse(await at('hq', `history 10.91.3.0/24 --until ${iso(until)} --json`));
+    const path = `/v1/history/cluster?since=${iso(from)}&until=${iso(until)}`;
+    return {
+      ...JSON.parse(stdout).opening,
+      access: history.access.map(({ source_peer, opened }) => [
+        source_peer,
+        opened.effective_at ?? opened.time,
+      ]),
+      live: JSON.parse((await cluster.request('dr', 'GET', path)).text).sites,
+    };
+  }
+
+  await sleep(20_000);
+  const [from, copy] = [now(), await acts.copy('hq')];
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const left = [...FAULTS]; left.length > 0; await sleep(PAUSE_MS)) {
+      const [[fault], site] = [left.splice(draw(left.length), 1), sites[draw(sites.length)]];
+      // One member adds a rule and another withdraws it, so a restore fetches them out of order.
+      await at('dr', `access deny --from paris --to rome --ports ${20 + left.length} --yes`);
+      await sleep(3_000);
+      const [{ id }] = JSON.parse(await at('hq', 'access list --json'));
+      await at('hq', `access delete ${id} --yes --reason done`);
+      if (fault === 'cut') await down(site, () => acts.cut(linesOf(LAYOUT_PLAN, site)));
+      else if (fault === 'part') await acts.part('paris', 'rome').then((heal) => sleep(30_000).then(heal));
+      else if (fault !== 'bypass') await down(site, ended(site, fault));
+      else {
+        await at('hq', 'services update hq-dr --on-failure direct --yes');
+        await sleep(5_000);
+        await down('dr', ended('dr', 'stop'));
+        await sleep(20_000);
+        await at('hq', 'services update hq-dr --on-failure reject --yes');
+      }
+    }
+  const until = now();
+  const before = await report('before', from, until);
+  await sleep(30_000);
+  await acts.destroy('hq');
+  await acts.restore('hq', copy);
+  await acts.start('hq');
+  await sleep(90_000);
+  const witnessed = workloads.map((one) => ({ name: one.name, ...cluster.witnessed(one) }));
+  return { outages, from, until, before, after: await report('after', from, until), witnessed };
+}
+
+for (const seed of seeds('1'))
+  await t.test(`seed ${seed}`, async (t) => {
+    const directory = temporaryDirectory(t);
+    const { outages, from, until, before, after, witnessed } = await withSimulatedCluster(
+      LAYOUT_PLAN,
+      seed,
+      (cluster) => stage(cluster, seed, directory),
+    );
+    for (const site of sites) {
+      const own = outages.filter((one) => one.site === site);
+      const truth = sum(own.map((one) => one.until - one.from));
+      const calls = witnessed.flatMap(({ name, fates }) => (name.includes(site) ? fates.udp : []));
+      for (const one of own)
+        t.notOk(
+          calls.some(
+            (call) => call.fate === 'carried' && call.from < one.until - 1 && call.until > one.from + 1_000,
+          ),
+          `no call of ${site} was carried in its outage`,
+        );
+      for (const [source, rows] of Object.entries({
+        report: before.sites,
+        restored: after.sites,
+        live: after.live,
+      })) {
+        const {
+          outages: times,
+          outage_count = times,
+          down_ms,
+          possibly_down_ms,
+          unknown_ms,
+        } = rows.find(({ name }) => name === site);
+        t.strictSame([outage_count, unknown_ms], [own.length, 0], `${source}: the outages of ${site}`);
+        for (const ms of [down_ms, down_ms + possibly_down_ms])
+          t.ok(
+            Math.abs(ms - truth) <= ACCURACY_MS * own.length,
+            `${source}: ${site} was down for ${ms} of ${truth} ms`,
+          );
+      }
+    }
+
+    // Each client sends in both families. The simulated kernel rounds each of its four counters up.
+    const sent = sum(
+      witnessed.flatMap(({ fates }) =>
+        Object.entries(fates).flatMap(([plane, spans]) =>
+          spans
+            .filter((one) => one.fate === 'direct' && one.from >= from && one.until <= until)
+            .map((one) => 2 * (one.until - one.from) * PACKETS_PER_MS[plane]),
+        ),
+      ),
+    );
+    const counted = sum(before.readable.map(({ packets }) => packets));
+    t.ok(
+      sent > 100 && counted >= sent - 1e-6 && counted < sent + 4 * ROUNDS,
+      `${counted} of ${sent} packets`,
+    );
+
+    t.equal(
+      before.rules.filter(({ withdrawn }) => withdrawn?.reason === 'done').length,
+      ROUNDS * FAULTS.length,
+    );
+    for (const part of ['sites', 'readable', 'matrix', 'rules', 'routes', 'access'])
+      t.strictSame(after[part], before[part], `the restore has changed nothing in ${part}`);
+  });
