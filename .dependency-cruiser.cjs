@@ -48,8 +48,6 @@ const ROOMS = {
     'events',
     'projections/verdict',
     'src/audit',
-    'projections/history/availability.ts',
-    'projections/history/stretches.ts',
     'cli/answers.ts',
     'cli/output/shell-word.ts',
   ],

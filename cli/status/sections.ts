@@ -41,11 +41,9 @@ const grouped = <T extends { readonly name: string }>(
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
 
-const CONTACTS = { down: 'unreachable', degraded: 'pending', unknown: 'unknown', up: 'active' } as const;
-
 export function peerSection(members: State['members']): Section {
   const others = members.filter(({ is_local }) => !is_local);
-  const entries = grouped(others, Object.values(CONTACTS), ({ state }) => CONTACTS[state]);
+  const entries = grouped(others, ['unreachable', 'pending', 'unknown', 'active'], ({ contact }) => contact);
   return { title: 'Peers', entries, more: 'peers list' };
 }
 

@@ -46,15 +46,14 @@ function siteColumns(sites: readonly SiteState[], now: number): readonly Column<
   ];
 }
 
-/** A pipe gets every site that has a problem. The last line counts the rest. */
+/** The last line counts the rest. */
 export function siteTable(
   sites: readonly SiteState[],
   output: Output,
   { details, now }: { readonly details: boolean; readonly now: number },
 ): string {
   const all = illFirst(sites);
-  const ill = all.filter(({ state }) => state !== 'connected').length;
-  const count = details ? all.length : Math.max(MAX_ROWS, output.columns === undefined ? ill : 0);
+  const count = details ? all.length : MAX_ROWS;
   const [shown, rest] = [all.slice(0, count), all.slice(count)];
   const more = `${rest.length} more in 'arctic status --details': ${countsText(rest)}`;
   return [

@@ -73,11 +73,10 @@ try {
   await take('site', 'light', browser.page);
   await finish();
 
-  const { address, identity: admin, supply, play } = await createOffices(scene, 200);
+  const { address, identity: admin, play } = await createOffices(scene, 200);
   play({ down: ['shop-77'], cutOff: ['shop-150'] });
   const large = await openBrowser(address);
   scene.teardown(large.close);
-  await supply(large.page);
   await large.page.goto(large.url);
   await large.signIn(admin);
   await large.page.locator('.site.hub').getByText('bit/s').waitFor();

@@ -10,13 +10,13 @@ const MAX_OUTAGES = 3;
 const isConnected = ({ state }: SiteState): boolean => state === 'connected' || state === 'degraded';
 
 /** `38 of 40 sites are connected.` */
-export function connectedText(sites: readonly SiteState[]): string {
+export function connectedText(sites: readonly SiteState[], isPast = false): string {
+  const [is, are, has, have] = isPast ? ['was', 'were', 'had', 'had'] : ['is', 'are', 'has', 'have'];
   const count = sites.filter(isConnected).length;
-  if (count < sites.length)
-    return `${count} of ${sites.length} sites ${count === 1 ? 'is' : 'are'} connected.`;
+  if (count < sites.length) return `${count} of ${sites.length} sites ${count === 1 ? is : are} connected.`;
   const ill = sites.filter(({ state }) => state === 'degraded').length;
-  if (count === 1) return `The only site is connected${ill > 0 ? ', but has a problem' : ''}.`;
-  return `All ${count} sites are connected${ill > 0 ? `, but ${ill} ${ill === 1 ? 'has' : 'have'} a problem` : ''}.`;
+  if (count === 1) return `The only site ${is} connected${ill > 0 ? `, but ${has} a problem` : ''}.`;
+  return `All ${count} sites ${are} connected${ill > 0 ? `, but ${ill} ${ill === 1 ? has : have} a problem` : ''}.`;
 }
 
 /** The worst first, and the sites that work in their given order. */

@@ -46,10 +46,10 @@ async function refusal(response: Response): Promise<Error> {
   );
 }
 
-type Grant = Pick<AnswerTo<'POST /v1/oauth/token'>, 'access_token' | 'scope'>;
+export type Grant = Pick<AnswerTo<'POST /v1/oauth/token'>, 'access_token' | 'scope'>;
 
 /** Several agents may stand behind one proxy, under different paths. */
-const storageKey = (): string => `arctic ${location.pathname}`;
+export const storageKey = (): string => `arctic ${location.pathname}`;
 
 /** A browser may forbid storage. The sign-in then lasts until the next reload. */
 function stored<Result>(use: (storage: Storage) => Result): Result | undefined {
@@ -63,7 +63,10 @@ function stored<Result>(use: (storage: Storage) => Result): Result | undefined {
 async function grant(path: string, init: RequestInit): Promise<Grant> {
   const response = await send(path, { method: 'POST', ...init });
   if (!response.ok) throw await refusal(response);
-  const { access_token, scope }: Grant = await response.json();
+  return keepGrant(await response.json());
+}
+
+export function keepGrant({ access_token, scope }: Grant): Grant {
   stored((storage) => storage.setItem(storageKey(), JSON.stringify({ access_token, scope })));
   return { access_token, scope };
 }

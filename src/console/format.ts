@@ -36,9 +36,6 @@ export function shortened(text: string, length: number): string {
 export const siteName = ({ sites }: Network, id: string): string =>
   sites.find((site) => site.id === id)?.name ?? id;
 
-/** In a cluster without sites, each member stands for one. */
-export const memberNoun = ({ site_map }: Network): string => (site_map ? 'peer' : 'site');
-
 /** `paris`, or `paris: gw-2` for a gateway whose name does not tell its site. */
 export function placeName(
   { site_map }: Network,

@@ -1,14 +1,14 @@
 /** The incidents of the cluster: the worst one as a sentence on the map, and all of them on the page Health. */
-import type { ComponentChildren } from 'preact';
-import type { ClusterIncident, Story } from '../../projections/verdict/story.ts';
-import { fateLines, headlineOf, inOrder, namedServices } from '../../projections/verdict/story-text.ts';
+import type { ClusterIncident } from '../../projections/verdict/story.ts';
+import { fateLines, headlineOf, listText, namedServices } from '../../projections/verdict/story-text.ts';
+import type { State } from './answers.ts';
 import { Badge, Link } from './parts.tsx';
+import { Remedy } from './remedy.tsx';
 import { useSession } from './session.ts';
 
 const MAX_NAMES = 8;
 
-export const problemsOf = ({ incidents }: Story): readonly ClusterIncident[] =>
-  inOrder(incidents.filter(({ severity }) => severity !== 'info'));
+type Problems = readonly (ClusterIncident & Partial<Pick<State['problems'][number], 'fix'>>)[];
 
 const told = (one: ClusterIncident) => ({ ...one, services: namedServices(one.cause, one.services) });
 
@@ -21,8 +21,8 @@ function Headline({ incident, day }: { readonly incident: ClusterIncident; reado
 }
 
 /** The map shows traffic and links, so it leaves out the warnings about a host's settings. */
-export function MapSentence({ story, day }: { readonly story: Story; readonly day: string }) {
-  const [worst, ...others] = problemsOf(story).filter(
+export function MapSentence({ problems, day }: { readonly problems: Problems; readonly day: string }) {
+  const [worst, ...others] = problems.filter(
     ({ severity, services, cause }) =>
       severity === 'critical' || services.length > 0 || cause.startsWith('uplink-'),
   );
@@ -38,20 +38,32 @@ export function MapSentence({ story, day }: { readonly story: Story; readonly da
 }
 
 export function IncidentList({
-  story,
+  problems,
+  missing = [],
   day,
-  remedyOf,
 }: {
-  readonly story: Story;
-  readonly day: string;
-  readonly remedyOf?: (incident: ClusterIncident) => ComponentChildren;
+  problems: Problems;
+  missing?: State['missing'];
+  day: string;
 }) {
-  const silent = story.missing.filter(({ explained }) => !explained).map(({ host }) => host);
+  const silent = Map.groupBy(
+    missing.filter(({ explained }) => !explained),
+    ({ error }) => error,
+  );
   return (
     <>
-      {silent.length > 0 && <p class="muted">No response from {silent.join(', ')}.</p>}
+      {[...silent].map(([error, all]) => (
+        <p key={error} class="muted">
+          No report from{' '}
+          {listText(
+            all.map(({ host }) => host),
+            MAX_NAMES,
+          )}
+          : {error}.
+        </p>
+      ))}
       <ul class="stack">
-        {problemsOf(story).map((incident) => (
+        {problems.map((incident) => (
           <li key={incident.text} class="card finding incident">
             <div class="heading">
               <Badge tone={incident.severity} />
@@ -62,7 +74,7 @@ export function IncidentList({
             {fateLines(told(incident), MAX_NAMES).map((line) => (
               <p key={line}>{line}</p>
             ))}
-            {remedyOf?.(incident)}
+            {incident.fix && <Remedy condition={incident.fix} hosts={incident.fix.hosts} />}
           </li>
         ))}
       </ul>

@@ -1,9 +1,10 @@
 import { render } from 'preact';
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { type Api, grantForCredential, grantForLink, keptGrant, messageOf, openApi } from './api.ts';
 import { Problem } from './parts.tsx';
 import { takeSecret } from './place.ts';
 import { Shell } from './shell.tsx';
+import { joinTabs } from './tabs.ts';
 
 const ENDED =
   'The token has expired, or its credential was revoked. Sign in again to return to the same view.';
@@ -16,15 +17,18 @@ function Console() {
   };
   const enter = (grant: ReturnType<typeof keptGrant>, otherwise: { error?: string } = {}) =>
     setState(grant ? { api: openApi(grant, (ended) => end(ended, { error: ENDED })) } : otherwise);
+  const tabs = useMemo(() => joinTabs(enter), []);
   const signIn = (granting: ReturnType<typeof grantForLink>) =>
-    granting.then(enter, (error) => enter(keptGrant(), { error: messageOf(error) }));
+    granting.then(enter, (error) => enter(keptGrant(), { error: messageOf(error) })).then(tabs.offer);
   useLayoutEffect(() => {
     // A link that is pasted into an open console changes only the fragment.
-    const followLink = () => {
-      const secret = takeSecret();
+    const followLink = (event?: HashChangeEvent) => {
+      // The view that waited for a sign-in stays.
+      const secret = takeSecret(event && !keptGrant() ? new URL(event.oldURL).hash : '');
       return secret && signIn(grantForLink(secret));
     };
     if (!followLink()) enter(keptGrant());
+    if (!keptGrant()) tabs.ask();
     addEventListener('hashchange', followLink);
   }, []);
   if (state === undefined) return null;

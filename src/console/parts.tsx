@@ -18,6 +18,18 @@ export const Badge = ({ tone, children = tone }: { readonly tone: string } & Par
   </span>
 );
 
+/** Numbered names differ at their end, so a name that lacks room loses its middle. */
+export function Name({ text }: { readonly text: string }) {
+  const letters = [...text];
+  const cut = letters.length > 8 ? -4 : letters.length;
+  return (
+    <span class="name">
+      <span>{letters.slice(0, cut).join('')}</span>
+      {letters.slice(cut).join('')}
+    </span>
+  );
+}
+
 export const Time = ({ of }: { readonly of: string }) => <>{useSession().zone.text(of)}</>;
 
 export const Problem = ({ error }: { readonly error: string | undefined }) =>

@@ -4,7 +4,7 @@ import type { Answer } from '../../cli/answers.ts';
 import { pathRateText, pathText, roundTripText, stateText } from '../../events/text/uplink-text.ts';
 import { Badge, Table, Time } from './parts.tsx';
 import { useLoad, useSession } from './session.ts';
-import { uplinkTone } from './site-states.ts';
+import { uplinkTone } from './sites/states.ts';
 
 type Peer = Pick<Answer<'GET /v1/peers/:id'>, 'id' | 'name' | 'paths'>;
 

@@ -45,10 +45,10 @@ function readPlace(): Place {
   };
 }
 
-/** The secret of a sign-in link. It leaves the address, so that a shared view or the history does not hold it. */
-export function takeSecret(): string | undefined {
+/** The secret of a sign-in link. It leaves the address, so that a shared view or the history does not hold it. `view` replaces the link's own. */
+export function takeSecret(view: string): string | undefined {
   const secret = new URLSearchParams(location.hash.split('?')[1]).get('secret');
-  if (secret !== null) history.replaceState(null, '', hrefOf(readPlace(), {}));
+  if (secret !== null) history.replaceState(null, '', view || hrefOf(readPlace(), {}));
   return secret ?? undefined;
 }
 

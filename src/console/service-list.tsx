@@ -2,35 +2,35 @@
 
 import { useEffect, useRef } from 'preact/hooks';
 import { choiceSuffix } from '../vocabulary/net/route-choice.ts';
-import type { Network, Observations, Service } from './answers.ts';
+import type { Network, Service, State } from './answers.ts';
 import { counted, rateText, shortened, siteName } from './format.ts';
 import { Badge, Empty, Link, NeedsScope, Table } from './parts.tsx';
-import { isFocused, rankOf, stateOf, wordOf } from './service-states.ts';
+import { isFocused, rankOf, wordOf } from './service-states.ts';
 import { useSession } from './session.ts';
-import { SiteDetails } from './site-list.tsx';
+import { HostDetails } from './site-list.tsx';
 
 const MOST_ROWS = 200;
 
 interface Scene {
   readonly network: Network;
-  readonly observations: Observations;
+  readonly state: State;
 }
 
 const pathOf = (network: Network, service: Service): string =>
   `${siteName(network, service.source_peer_id)} → ${siteName(network, service.target_peer_id)}`;
 
-function ServiceDetails({ service, network, observations }: Scene & { readonly service: Service }) {
+function ServiceDetails({ service, network, state }: Scene & { readonly service: Service }) {
   const { place, go } = useSession();
   const { routes, route_count } = service;
-  const { state, verdict, reason } = observations.get(service.id) ?? {};
+  const now = state.services?.find(({ id }) => id === service.id);
   return (
     <div class="service">
       <div class="heading">
         <span class="muted grow">{pathOf(network, service)}</span>
-        <Badge tone={stateOf(service, observations)}>{wordOf(service, observations)}</Badge>
+        {now && <Badge tone={now.state}>{wordOf(now)}</Badge>}
       </div>
-      <p class="reason" data-tone={state}>
-        {verdict?.text ?? reason}
+      <p class="reason" data-tone={now?.state}>
+        {now?.reason ?? now?.text}
       </p>
       <ul class="settings">
         {service.settings.map(({ label, text }) => (
@@ -71,19 +71,18 @@ function ServiceDetails({ service, network, observations }: Scene & { readonly s
   );
 }
 
-function ServiceTable({ network, observations }: Scene) {
+function ServiceTable({ network, state: { services } }: Scene) {
   const { api, place, go } = useSession();
   const { focus, search = '' } = place;
   if (!api.may('services.read')) return <NeedsScope scope="services.read" />;
   const words = search.toLowerCase().split(/\s+/);
+  const states = new Map(services?.map((one) => [one.id, one]));
   const rows = network.services
     .filter((service) => focus === undefined || isFocused(service, focus))
-    .map((service) => ({
-      ...service,
-      path: pathOf(network, service),
-      state: stateOf(service, observations),
-      word: wordOf(service, observations),
-    }))
+    .flatMap((service) => {
+      const now = states.get(service.id);
+      return now ? { ...now, path: pathOf(network, service), word: wordOf(now) } : [];
+    })
     .filter(({ name, path, state, word }) =>
       words.every((one) => `${name} ${path} ${state} ${word}`.toLowerCase().includes(one)),
     )
@@ -101,21 +100,18 @@ function ServiceTable({ network, observations }: Scene) {
       />
       {rows.length > 0 ? (
         <Table columns={['Service', 'Entry → exit', 'Traffic', 'State']}>
-          {rows.slice(0, MOST_ROWS).map(({ id, name, path, state, word }) => {
-            const { reason, bits_per_second: rate } = observations.get(id) ?? {};
-            return (
-              <tr key={id}>
-                <td title={name}>
-                  <Link to={{ focus: id, route: undefined }}>{shortened(name, 18)}</Link>
-                </td>
-                <td title={path}>{path}</td>
-                <td>{rate ? rateText(rate) : ''}</td>
-                <td title={reason ?? undefined}>
-                  <Badge tone={state}>{word}</Badge>
-                </td>
-              </tr>
-            );
-          })}
+          {rows.slice(0, MOST_ROWS).map(({ id, name, path, state, word, reason, bits_per_second: rate }) => (
+            <tr key={id}>
+              <td title={name}>
+                <Link to={{ focus: id, route: undefined }}>{shortened(name, 18)}</Link>
+              </td>
+              <td title={path}>{path}</td>
+              <td>{rate ? rateText(rate) : ''}</td>
+              <td title={reason ?? undefined}>
+                <Badge tone={state}>{word}</Badge>
+              </td>
+            </tr>
+          ))}
         </Table>
       ) : (
         <Empty>{search ? 'No service matches.' : `No service${place.at ? ' at that time' : ''}.`}</Empty>
@@ -133,8 +129,8 @@ export function ServiceList(scene: Scene) {
   const { focus } = useSession().place;
   const { sites, services } = scene.network;
   const service = services.find(({ id }) => id === focus);
-  const site = sites.find(({ id }) => id === focus);
-  const selected = service ?? site;
+  const member = scene.state.members.find(({ id }) => id === focus);
+  const selected = service ?? member;
   const pair = sites.filter(({ id }) => focus?.split(',').includes(id)).map(({ name }) => name);
   const card = useRef<HTMLElement>(null);
   useEffect(() => {
@@ -149,7 +145,7 @@ export function ServiceList(scene: Scene) {
         {selected && <Link to={{ page: 'audit', search: selected.name, kind: 'all' }}>History</Link>}
         {focus && <Link to={{ focus: undefined, route: undefined }}>Show all</Link>}
       </div>
-      {site && <SiteDetails site={site} observations={scene.observations} />}
+      {member && <HostDetails member={member} />}
       {service ? <ServiceDetails service={service} {...scene} /> : <ServiceTable {...scene} />}
     </section>
   );

@@ -2,14 +2,14 @@
 
 import { useEffect } from 'preact/hooks';
 import type { Api } from './api.ts';
-import { useClusterPast } from './cluster-past.ts';
+import { useClusterPast } from './cluster.ts';
 import { placeName } from './format.ts';
 import { AuditPage } from './pages/audit.tsx';
 import { ChangesPage } from './pages/changes.tsx';
 import { DriftPage } from './pages/drift.tsx';
 import { HealthPage } from './pages/health.tsx';
 import { HistoryPage } from './pages/history.tsx';
-import { MapPage, PeersPage } from './pages/map.tsx';
+import { MapPage } from './pages/map.tsx';
 import { SitePage } from './pages/site.tsx';
 import { TrafficPage } from './pages/traffic.tsx';
 import { WhichPage } from './pages/which.tsx';
@@ -109,10 +109,8 @@ function Frame({ onSignOut }: { readonly onSignOut: () => void }) {
           <HistoryPage past={past} />
         ) : place.page === 'site' ? (
           network && <SitePage network={network} past={past} />
-        ) : place.page === 'peers' ? (
-          network && <PeersPage network={network} />
         ) : (
-          network && <current.View network={network} />
+          network && <current.View network={network} past={past} />
         )}
       </main>
     </div>

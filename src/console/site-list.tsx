@@ -1,34 +1,27 @@
-/** The sites that are ill, so that nobody has to search the map, and the details of the selected site. */
-import type { Network, Observations, Site } from './answers.ts';
-import { counted, memberNoun } from './format.ts';
+/** The hosts that are ill, so that nobody has to search the map, and the details of the selected host. */
+import type { Member } from './answers.ts';
+import { counted } from './format.ts';
 import { Badge, Link } from './parts.tsx';
 import { rankOf } from './service-states.ts';
-import { siteStateOf, uplinkTone, uplinkWord } from './site-states.ts';
+import { uplinkTone, uplinkWord } from './sites/states.ts';
 
 /** Further sites get only their names: a host that is cut off sees all others down. */
 const MAX_ROWS = 4;
 
-export function IllSites({
-  network,
-  observations,
-}: {
-  readonly network: Network;
-  readonly observations: Observations;
-}) {
-  const ill = network.sites
-    .map((site) => ({ ...site, ...siteStateOf(site, observations) }))
+export function IllHosts({ members }: { readonly members: readonly Member[] }) {
+  const ill = members
     .filter(({ state }) => state === 'down' || state === 'degraded')
-    .sort((a, b) => rankOf(a.state) - rankOf(b.state) || a.place - b.place);
+    .sort((a, b) => rankOf(a.state) - rankOf(b.state));
   if (ill.length === 0) return null;
-  const linkTo = ({ id, name }: Site) => (
+  const linkTo = ({ id, name }: Member) => (
     <Link key={id} to={{ focus: id, route: undefined }}>
       {name}
     </Link>
   );
   return (
-    <section class="card ill-sites" aria-label="Sites with problems">
+    <section class="card ill-sites" aria-label="Peers with problems">
       <h2>
-        {ill.length} of {counted(network.sites.length, memberNoun(network))}{' '}
+        {ill.length} of {counted(members.length, 'peer')}{' '}
         {ill.length === 1 ? 'has a problem' : 'have problems'}
       </h2>
       <ul>
@@ -36,7 +29,7 @@ export function IllSites({
           <li key={site.id}>
             <Badge tone={site.state} />
             <span>
-              {linkTo(site)}: {site.text}
+              {linkTo(site)}: {site.reason}
             </span>
           </li>
         ))}
@@ -46,18 +39,11 @@ export function IllSites({
   );
 }
 
-export function SiteDetails({
-  site,
-  observations,
-}: {
-  readonly site: Site;
-  readonly observations: Observations;
-}) {
-  const { state, uplinks, text } = siteStateOf(site, observations);
+export function HostDetails({ member: { state, uplinks, reason, address } }: { readonly member: Member }) {
   return (
     <ul class="site-details">
       <li>
-        <Badge tone={state} /> <span>{text || site.address}</span>
+        <Badge tone={state} /> <span>{reason ?? address}</span>
       </li>
       {uplinks.map((uplink) => (
         <li key={uplink.name}>

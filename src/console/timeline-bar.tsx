@@ -1,12 +1,12 @@
 /** The bar of all events, with one or two marks to drag. */
 
 import { useMemo, useRef, useState } from 'preact/hooks';
-import type { Entry } from '../../projections/verdict/timeline.ts';
 import { isoTime } from '../vocabulary/time/hlc.ts';
-import type { Summary } from './answers.ts';
+import type { Past, Summary } from './answers.ts';
 import { counted } from './format.ts';
 import { useSession } from './session.ts';
 
+type Entry = Past['entries'][number];
 export type Mark = 'at' | 'from';
 
 const HEIGHT = 60;
@@ -29,9 +29,12 @@ function withEntries(summary: Summary, entries: readonly Entry[]): Summary {
   const indexOf = (time: string) =>
     Math.min(count - 1, Math.floor(((Date.parse(time) - since) / length) * count));
   const buckets = summary.buckets.map((one) => ({ ...one, fault: 0, drift: 0, repair: 0 }));
-  for (const { kind, time, until, severity, services } of entries) {
+  for (const { kind, cause, time, until, severity, services } of entries) {
     // A warning about a setting, and a deleted route, may stand for months.
-    const lasts = kind !== 'plaintext' && (severity === 'critical' || services.length > 0);
+    const lasts =
+      (cause !== 'no_route' || until !== null) &&
+      kind !== 'plaintext' &&
+      (severity === 'critical' || services.length > 0);
     const last = indexOf(lasts ? (until ?? summary.until) : time);
     for (const bucket of buckets.slice(Math.max(0, indexOf(time)), Math.max(0, last + 1)))
       for (const lane of LANES_OF[kind] ?? []) bucket[lane] += 1;

@@ -1,11 +1,9 @@
 /** The controls of the time, around the bar. */
 
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Collected } from '../../projections/verdict/collect.ts';
-import { timelineOf } from '../../projections/verdict/timeline.ts';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { isoTime } from '../vocabulary/time/hlc.ts';
 import { calendarSpan, durationOf, MOMENT_SHAPE, momentText } from '../vocabulary/time/moment.ts';
-import type { Network } from './answers.ts';
+import type { Network, Past } from './answers.ts';
 import { messageOf } from './api.ts';
 import { KIND_NAMES, NOTABLE } from './format.ts';
 import { Author, Badge, Problem } from './parts.tsx';
@@ -68,7 +66,7 @@ export function Timeline({
 }: {
   readonly network: Network | undefined;
   readonly stale: boolean;
-  readonly past: Collected | undefined;
+  readonly past: Past | undefined;
 }) {
   const { api, place, go, pulse, zone } = useSession();
   const { host } = place;
@@ -83,7 +81,6 @@ export function Timeline({
   const { data: summary } = useLoad([range, host], place.end ?? version, () =>
     api.get('/v1/timeline', range, { host }),
   );
-  const entries = useMemo(() => past && timelineOf({ ...past, has_older_changes: false }).entries, [past]);
   const first = useAnswer(
     '/v1/timeline/state',
     place.from && !timeOf(place.from) ? { at: place.from } : undefined,
@@ -182,7 +179,7 @@ export function Timeline({
       </div>
       <Problem error={error} />
       <div class="bar-room">
-        {summary && <Bar summary={summary} entries={entries} at={at} from={from} step={step} />}
+        {summary && <Bar summary={summary} entries={past?.entries} at={at} from={from} step={step} />}
       </div>
       <div class="caption">
         <p>

@@ -108,6 +108,8 @@ export const REPORT_HOLDERS = 8;
 export const REPORT_REQUESTS = 32;
 /** Of the report of a limited member at which so many services enter, characters. 500 branches can make a hub hold 34 MB. */
 export const maxReportLength = (services: number): number => 65_536 + 2_048 * services;
+/** How long a report that a third member has passed on counts as current at most, ms. */
+export const PASSED_REPORT_LIFETIME = 10_000;
 /** How long a question waits for reports, ms: one request over a satellite link, with its TLS handshake. */
 export const REPORT_LIMIT = 4_000;
 

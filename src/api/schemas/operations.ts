@@ -562,7 +562,8 @@ export const OPERATIONS = {
   'GET /v1/status': {
     id: 'getStatus',
     lane: 'status',
-    summary: 'Show the state of the whole cluster: sites, members, services and problems',
+    summary:
+      'Show the state of the whole cluster: sites, members, services and problems, now or at a past moment',
     scope: 'peers.read',
     orScope: 'services.read',
     answers: { 200: ClusterState },

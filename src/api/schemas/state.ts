@@ -60,7 +60,9 @@ const Member = Type.Object(
     address: Type.String(),
     is_local: Type.Boolean({ description: 'True for the queried host.' }),
     site_id: Nullable(Type.String()),
+    contact: Type.Enum(['active', 'pending', 'unreachable', 'unknown']),
     ...observed,
+    text: Type.String({ description: 'The state in a few words.' }),
     uplinks: Type.Array(UplinkHealth),
     error: Nullable(Type.String(), { description: "Why the queried host lacks this member's own report." }),
     conditions: Type.Optional(

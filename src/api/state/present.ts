@@ -18,8 +18,8 @@ import { factsOf } from '../conditions.ts';
 import type { ApiContext } from '../context.ts';
 import { peerStatus } from '../resources.ts';
 import { siteListOf } from '../site-metrics.ts';
-import { sitesNow } from '../timeline/sites.ts';
 import { overUplinks } from '../traffic/paths.ts';
+import { describeMember } from './members.ts';
 import { passedFaults, type Report, ratesOf, reportOf } from './own-report.ts';
 import { problemsIn } from './problems.ts';
 import { readReport } from './received.ts';
@@ -29,7 +29,7 @@ import { transitsFor } from './transits.ts';
 export interface Question {
   readonly details: boolean;
   /** The caller's scopes. */
-  readonly sees: Readonly<Record<'peers' | 'services', boolean>>;
+  readonly sees: Readonly<Record<'peers' | 'services' | 'history', boolean>>;
   /** See `HostReports.refresh`. */
   readonly maxAgeMs: number;
   readonly signal: AbortSignal;
@@ -194,18 +194,33 @@ function* stateFrom(
       ? 2
       : Number(state === 'up' && verdict.status === 'applied');
 
-  const contacts = new Map(sitesNow(context).map((one) => [one.id, one]));
-  function memberRow({ id, name, address, is_local, site_id }: PeerNow) {
-    const { state = 'unknown', reason = null, uplinks = [] } = contacts.get(id) ?? {};
+  function memberRow(peer: (typeof peers)[number]) {
+    const {
+      id,
+      name,
+      address,
+      is_local,
+      site_id,
+      state,
+      reason,
+      reason_code,
+      uplink_states: uplinks = [],
+    } = peer;
+    const contact =
+      reason_code === 'unreported'
+        ? 'unknown'
+        : state === 'active' || state === 'pending'
+          ? state
+          : 'unreachable';
     const report = reports.get(id);
     // A member knows its own uplinks best.
     const best = (seen: (typeof uplinks)[number]) =>
-      (state !== 'down' &&
+      (contact !== 'unreachable' &&
         report?.uplinks.find((one) => one.name === seen.name && one.state !== 'unknown')) ||
       seen;
     return {
-      ...{ id, name, address, is_local, site_id: site_id ?? null, state, reason },
-      uplinks: uplinks.map(best),
+      ...{ id, name, address, is_local, site_id: site_id ?? null },
+      ...describeMember(contact, reason, uplinks.map(best)),
       error: (isBranch && !is_local ? 'a limited member has only its own report' : errors.get(id)) ?? null,
       ...(details &&
         report && {
@@ -219,7 +234,7 @@ function* stateFrom(
     };
   }
   const members = [];
-  for (const peer of peers.filter(({ id }) => contacts.has(id) || id === self)) {
+  for (const peer of peers.filter(({ id }) => isMember(views.peers.get(id)) || id === self)) {
     members.push(memberRow(peer));
     yield;
   }

@@ -72,7 +72,7 @@ export function describeService(verdict: Verdict, wording: Wording) {
     const { traffic: fate } = inferred;
     return told(
       fateOf(inferred),
-      fate === 'fallback' ? { state: 'degraded' } : { state: 'down', traffic: fate },
+      fate === 'fallback' || inferred.partial ? { state: 'degraded' } : { state: 'down', traffic: fate },
     );
   }
   const fallback = exits?.fallback && { ...exits.fallback, reason: nameOf(exits.fallback.peer_id) };

@@ -45,21 +45,28 @@ const Filter = Type.Object({
   order: Type.Optional(Type.Enum(['asc', 'desc'])),
 });
 
+/** A time means the position that this host's log had reached by then. */
+export function reachIn(
+  { log, clock }: ApiContext,
+  text: string | undefined,
+  name: string,
+  edge: keyof Span = 'last',
+): Reached {
+  const now = clock.now();
+  if (text === undefined) return { position: log.head, time: isoTime(now) };
+  const moment = momentIn(text, name, now);
+  if (!('position' in moment))
+    return { position: log.positionAt(moment[edge]), time: isoTime(Math.min(moment[edge], now)) };
+  const position = Math.min(moment.position, log.head) as Position;
+  return { position, time: isoTime(log.recordedAt(Math.max(position, 1) as Position) ?? now) };
+}
+
 /** The history for every scope, redacted to that scope's resources. */
 export function timelineEndpoints(app: App, context: ApiContext): void {
   const { log, clock, views, projections, directory, identity } = context;
   const readerFor = (request: FastifyRequest) => readerOf(request.caller.scopes, directory.nameOf);
 
-  /** A time means the position that this host's log had reached by then. */
-  function reach(text: string | undefined, name: string, edge: keyof Span = 'last'): Reached {
-    const now = clock.now();
-    if (text === undefined) return { position: log.head, time: isoTime(now) };
-    const moment = momentIn(text, name, now);
-    if (!('position' in moment))
-      return { position: log.positionAt(moment[edge]), time: isoTime(Math.min(moment[edge], now)) };
-    const position = Math.min(moment.position, log.head) as Position;
-    return { position, time: isoTime(log.recordedAt(Math.max(position, 1) as Position) ?? now) };
-  }
+  const reach = reachIn.bind(null, context);
   function spanIn({ since = '0', until }: { since?: string; until?: string }): Span {
     const last = Date.parse(reach(until, 'until').time);
     return { first: Math.min(last, Date.parse(reach(since, 'since', 'first').time)), last };

@@ -1,16 +1,15 @@
 import type { Answer } from '../../../cli/answers.ts';
 import { HEADLINES, measureText } from '../../vocabulary/text/deviation-text.ts';
-import type { LogEvent, Network } from '../answers.ts';
+import type { LogEvent, Network, Past } from '../answers.ts';
 import { Forbidden } from '../api.ts';
-import { Differences, EventList, EventTable } from '../event-list.tsx';
-import { counted, siteName } from '../format.ts';
-import { askEach } from '../members.ts';
-import { Badge, Link, NeedsScope, Pending, Problem } from '../parts.tsx';
-import { type Session, useLoad, useSession } from '../session.ts';
+import { Differences, EventList } from '../event-list.tsx';
+import { counted } from '../format.ts';
+import { Badge, Empty, NeedsScope, Pending, Problem } from '../parts.tsx';
+import { type Loaded, type Session, useLoad, useSession } from '../session.ts';
 import type { Zone } from '../zone.ts';
+import { EntryTable } from './history.tsx';
 
 const MOST_DIFFERENCES = 20;
-const MOST_FAR_EVENTS = 10;
 const ONLY = { kind: 'drift,repair', search: 'drift.' };
 
 interface Verdict {
@@ -65,47 +64,22 @@ async function verdicts({ api, place: { at, host }, zone }: Session): Promise<re
   return [...kernel, ...trafficVerdict(drift, false, zone)];
 }
 
-/** Drift is recorded only on its own host, so every other member is asked. */
-function OtherMembers({ network }: { readonly network: Network }) {
-  const { api, place, pulse } = useSession();
-  const others = network.sites.map(({ id }) => id).filter((id) => id !== pulse.peerId);
-  const { from, at, search = '' } = place;
-  const { data } = useLoad([others, from, at, search], at ?? pulse.tick, async () => {
-    // Positions belong to one log, so the others are asked by time.
-    const since = from && (await api.get('/v1/timeline/state', { at: from }, { host: place.host })).time;
-    const range = { since, until: at && network.time, order: 'desc', limit: MOST_FAR_EVENTS };
-    const query = { ...ONLY, ...range, search: `${ONLY.search} ${search}`.trim() };
-    return askEach(others, (how) => api.get('/v1/timeline/events', query, how));
-  });
-  if (data === undefined) return null;
-  const names = (ids: readonly string[]) => ids.map((id) => siteName(network, id)).join(', ');
-  const silent = others.filter((id) => data.get(id) === undefined);
-  const calm = others.filter((id) => data.get(id)?.events.length === 0);
-  return (
-    <>
-      {others.map((host) => {
-        const { events = [], next_cursor } = data.get(host) ?? {};
-        return (
-          events.length > 0 && (
-            <section key={host} class="card">
-              <div class="heading">
-                <h2 class="grow">Drift and repairs on {names([host])}</h2>
-                <Link to={{ host, at: at && network.time, from: undefined }}>
-                  {next_cursor ? 'Show all' : 'Show that host'}
-                </Link>
-              </div>
-              <EventTable events={events} host={host} />
-            </section>
-          )
-        );
-      })}
-      {calm.length > 0 && <p class="muted">No such event on {names(calm)}.</p>}
-      {silent.length > 0 && <p class="muted">No response from {names(silent)}.</p>}
-    </>
+/** Drift is recorded on its own host, and a full member has a copy of that record. */
+function OtherMembers({ past: { entries, is_of_one_host } }: { readonly past: Past }) {
+  const { pulse } = useSession();
+  const far = entries.filter(
+    ({ kind, sites }) =>
+      (kind === 'drift' || kind === 'repair') && sites.some(({ id }) => id !== pulse.peerId),
+  );
+  return is_of_one_host ? null : (
+    <section class="card">
+      <h2>Drift and repairs on other members</h2>
+      {far.length === 0 ? <Empty>None in the period of the timeline.</Empty> : <EntryTable entries={far} />}
+    </section>
   );
 }
 
-export function DriftPage({ network }: { readonly network: Network }) {
+export function DriftPage({ network, past }: { readonly network: Network; readonly past: Loaded<Past> }) {
   const session = useSession();
   const { api, place, pulse } = session;
   const { data, error } = useLoad([place.at, place.host, place.zone], place.at ?? pulse.head, () =>
@@ -129,7 +103,7 @@ export function DriftPage({ network }: { readonly network: Network }) {
         ))}
       </ul>
       <EventList title={`Drift and repairs on ${here}`} only={ONLY} none={`No such event on ${here}.`} />
-      <OtherMembers network={network} />
+      {past.data && <OtherMembers past={past.data} />}
     </div>
   );
 }

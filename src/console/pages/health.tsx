@@ -1,17 +1,14 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Answer, ItemOf } from '../../../cli/answers.ts';
-import { connectedText, withJoinedOutages } from '../../../projections/verdict/site-text.ts';
-import type { ClusterIncident, Story } from '../../../projections/verdict/story.ts';
 import { roleText } from '../../vocabulary/text/role-text.ts';
-import type { Network } from '../answers.ts';
+import type { Network, State } from '../answers.ts';
+import { useClusterState } from '../cluster.ts';
 import { counted, rounded } from '../format.ts';
-import { IncidentList, problemsOf } from '../incident-list.tsx';
-import { useObserved } from '../observed.ts';
+import { IncidentList } from '../incident-list.tsx';
 import { Badge, NeedsScope, Pending, Problem, Table } from '../parts.tsx';
 import { PathTable } from '../path-table.tsx';
 import { Remedy } from '../remedy.tsx';
-import type { Report } from '../reports.ts';
 import { useAnswer, useSession } from '../session.ts';
 import { SiteLink } from '../sites/table.tsx';
 
@@ -62,63 +59,39 @@ interface Scene {
   readonly network: Network | undefined;
 }
 
-/** Each member judges only its own conditions, so every other one is asked too. This host comes first. */
-function useMembers<T>({ network }: Scene, own: T | undefined, partOf: (report: Report) => T | undefined) {
-  const { pulse } = useSession();
-  const { reports, story, sites } = useObserved(network, false);
-  const nameOf = (id: string | undefined) => network?.sites.find((one) => one.id === id)?.name;
-  const far = [...reports].flatMap(([id, report]) =>
-    id === pulse.peerId ? [] : { host: nameOf(id) ?? id, answer: report && partOf(report) },
-  );
-  return {
-    answers: [{ host: nameOf(pulse.peerId) ?? 'this host', answer: own }, ...far].flatMap(
-      ({ host, answer }) => (answer ? [{ host, answer }] : []),
-    ),
-    story: network && reports.size > 0 ? withJoinedOutages(story, sites) : undefined,
-    sites: reports.size > 0 ? sites : [],
-  };
-}
-
-const titleOf = (story: Story | undefined): string => {
-  if (story === undefined) return 'Loading…';
-  const { length } = problemsOf(story);
-  return length === 0 ? 'No problems found' : counted(length, 'incident');
-};
+const titleOf = ({ problems: { length } }: State): string =>
+  length === 0 ? 'No problems found' : counted(length, 'incident');
 
 /** One fault raises conditions on many hosts, so they are folded while an incident tells it. */
 function AllConditions({
-  story,
+  state,
   count,
   children,
 }: {
-  readonly story: Story | undefined;
+  readonly state: State;
   readonly count: number;
   readonly children: ComponentChildren;
 }) {
   return count === 0 ? null : (
-    <details class="conditions" open={story !== undefined && problemsOf(story).length === 0}>
+    <details class="conditions" open={state.problems.length === 0}>
       <summary>{counted(count, 'condition')} on individual hosts</summary>
       <ul class="stack">{children}</ul>
     </details>
   );
 }
 
-/** The condition that is the first cause, or else one about an affected service. */
-const causeAmong = (conditions: readonly Condition[], { cause, consequences, services }: ClusterIncident) =>
-  conditions.find(
-    ({ code, text }) =>
-      code === cause && consequences.some((one) => one.cause === code && text.startsWith(one.text)),
-  ) ??
-  conditions.find(
-    ({ severity, subject }) => severity !== 'info' && services.some(({ name }) => name === subject),
-  );
-
 /** The conditions that the hosts recorded for the moment of the timeline. */
-function PastConditions({ at, network }: Scene & { readonly at: string }) {
+function PastConditions({ state }: { readonly state: State }) {
   const { zone } = useSession();
-  const { data, error } = useAnswer('/v1/problems', { at });
-  const { answers, story } = useMembers({ network }, data, ({ problems }) => problems);
+  const { time } = state;
+  const { data, error } = useAnswer('/v1/history/cluster', {
+    since: time,
+    until: time,
+    limit: 0,
+    problems: 'all',
+  });
   if (data === undefined) return <Pending error={error} />;
+  const answers = (data.members ?? []).flatMap(({ name: host, answer }) => (answer ? { host, answer } : []));
   const conditions = worstFirst(
     answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host }))),
   );
@@ -126,16 +99,18 @@ function PastConditions({ at, network }: Scene & { readonly at: string }) {
   return (
     <div class="stack">
       <div class="heading">
-        <h2>{unknown.length === answers.length && !story?.incidents.length ? 'Unknown' : titleOf(story)}</h2>
-        <Badge tone="past">{zone.text(data.at)}</Badge>
+        <h2>
+          {unknown.length === answers.length && state.problems.length === 0 ? 'Unknown' : titleOf(state)}
+        </h2>
+        <Badge tone="past">{zone.text(time)}</Badge>
       </div>
       {unknown.map(({ host, answer }) => (
         <p key={host} class="muted">
           Unknown on {host}: {answer.unrecorded}
         </p>
       ))}
-      {story && <IncidentList story={story} day={data.at} />}
-      <AllConditions story={story} count={conditions.length}>
+      <IncidentList problems={state.problems} missing={state.missing} day={time} />
+      <AllConditions state={state} count={conditions.length}>
         {conditions.map(({ host, code, subject, severity, text, since, until }) => (
           <li key={`${host} ${code} ${text}`} class="card finding">
             <div class="heading">
@@ -157,24 +132,22 @@ function PastConditions({ at, network }: Scene & { readonly at: string }) {
 
 export function HealthPage({ network }: Scene) {
   const { api, place } = useSession();
-  return place.at && api.may('history.read') ? (
-    <PastConditions at={place.at} network={network} />
-  ) : (
-    <PresentHealth network={network} />
-  );
+  const { data, error } = useClusterState(!place.at);
+  if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
+  if (place.at && !api.may('history.read')) return <NeedsScope scope="history.read" />;
+  if (data === undefined) return <Pending error={error} />;
+  return place.at ? <PastConditions state={data} /> : <PresentHealth network={network} state={data} />;
 }
 
-function PresentHealth({ network }: Scene) {
-  const { api, place, zone } = useSession();
-  const { data, error } = useAnswer('/v1/cluster/status', api.may('peers.read') ? {} : undefined, {
-    measured: true,
-  });
-  const { answers, story, sites } = useMembers({ network }, data, ({ status }) => status);
-  if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
+function PresentHealth({ network, state }: Scene & { readonly state: State }) {
+  const { zone } = useSession();
+  const { data, error } = useAnswer('/v1/cluster/status', {}, { measured: true });
   if (data === undefined) return <Pending error={error} />;
   const siteOf = (peer: string) =>
     network?.site_map?.sites.filter(({ gateways }) => gateways.some(({ id }) => id === peer)) ?? [];
-  const all = answers.flatMap(({ host, answer }) => answer.conditions.map((one) => ({ ...one, host })));
+  const all = state.members.flatMap(({ name: host, conditions = [] }) =>
+    conditions.map((one) => ({ ...one, host })),
+  );
   const conditions = worstFirst(
     [...Map.groupBy(all, ({ code, text, remedy }) => `${code} ${text} ${remedy}`).values()].flatMap((same) =>
       same.slice(0, 1).map((one) => ({ ...one, hosts: same.map(({ host }) => host) })),
@@ -184,24 +157,14 @@ function PresentHealth({ network }: Scene) {
     <div class="stack">
       <Problem error={error} />
       <div class="heading">
-        <h2>{titleOf(story)}</h2>
-        {sites.length > 0 && <span>{connectedText(sites)}</span>}
+        <h2>{titleOf(state)}</h2>
+        <span>{state.summary}</span>
         <span class="muted">
           Arctic {data.version} · license {data.license_state}
         </span>
-        {place.at && <Badge tone="past">Without the scope history.read, this page shows the present</Badge>}
       </div>
-      {story && (
-        <IncidentList
-          story={story}
-          day={network?.time ?? ''}
-          remedyOf={(incident) => {
-            const cause = causeAmong(conditions, incident);
-            return cause && <Remedy condition={cause} hosts={cause.hosts} />;
-          }}
-        />
-      )}
-      <AllConditions story={story} count={conditions.length}>
+      <IncidentList problems={state.problems} missing={state.missing} day={state.time} />
+      <AllConditions state={state} count={conditions.length}>
         {[...Map.groupBy(conditions, ({ code }) => code)].map(([code, alike]) => (
           <Findings key={code} alike={alike} />
         ))}
@@ -246,7 +209,11 @@ function PresentHealth({ network }: Scene) {
           ))}
         </Table>
       </section>
-      <PathTable hosts={answers.map(({ host, answer }) => ({ host, peers: answer.peers }))} />
+      <PathTable
+        hosts={[
+          { host: state.members.find(({ is_local }) => is_local)?.name ?? 'this host', peers: state.peers },
+        ]}
+      />
       <section class="card events">
         <h2>Interrupted connections</h2>
         <Table columns={['Waiting now', 'Resumed', 'Not resumed', 'Retained data']}>

@@ -1,11 +1,10 @@
 /** The timeline of `arctic history`, newest first. */
-import { useMemo } from 'preact/hooks';
-import type { Collected } from '../../../projections/verdict/collect.ts';
 import { briefFates, lengthOf } from '../../../projections/verdict/story-text.ts';
-import { type Entry, timelineOf } from '../../../projections/verdict/timeline.ts';
-import { MAX_ENTRIES } from '../cluster-past.ts';
+import type { Past } from '../answers.ts';
 import { Author, Badge, Empty, Link, NeedsScope, Pending, Problem, Table, Time } from '../parts.tsx';
 import { type Loaded, useSession } from '../session.ts';
+
+type Entry = Past['entries'][number];
 
 const MAX_NAMES = 8;
 const KINDS: Readonly<Record<Entry['kind'], string>> = {
@@ -55,6 +54,16 @@ function Row({ entry }: { readonly entry: Entry }) {
   );
 }
 
+export const EntryTable = ({ entries }: { readonly entries: readonly Entry[] }) => (
+  <div class="events">
+    <Table columns={['Time', 'Kind', 'What happened', 'By']}>
+      {entries.toReversed().map((entry) => (
+        <Row key={`${entry.time} ${entry.text}`} entry={entry} />
+      ))}
+    </Table>
+  </div>
+);
+
 function Choice({
   label,
   filter,
@@ -62,7 +71,7 @@ function Choice({
 }: {
   readonly label: string;
   readonly filter: 'service' | 'site';
-  readonly among: Collected['roster']['members'] | undefined;
+  readonly among: Past['roster']['members'] | undefined;
 }) {
   const { place, go } = useSession();
   return (
@@ -81,7 +90,7 @@ function Choice({
 }
 
 /** The sites, and the members that are no gateway of one. */
-function placesIn({ sites = [], members }: Collected['roster']): Collected['roster']['members'] {
+function placesIn({ sites = [], members }: Past['roster']): Past['roster']['members'] {
   const gateways = new Set(sites.flatMap(({ gateway_ids }) => gateway_ids));
   return [
     ...sites.map(({ id, name }) => ({ id, name, from: null, until: null })),
@@ -89,16 +98,15 @@ function placesIn({ sites = [], members }: Collected['roster']): Collected['rost
   ];
 }
 
-export function HistoryPage({ past: { data, error, stale } }: { readonly past: Loaded<Collected> }) {
+export function HistoryPage({ past: { data, error, stale } }: { readonly past: Loaded<Past> }) {
   const { api, place, go } = useSession();
-  const timeline = useMemo(() => data && timelineOf(data, MAX_ENTRIES), [data]);
   if (!api.may('history.read')) return <NeedsScope scope="history.read" />;
   return (
     <div class="stack">
       <section class="card" aria-busy={stale}>
         <div class="heading">
           <h2 class="grow">
-            {data?.is_limited ? 'Changes, and the incidents of this host' : 'History of the cluster'}
+            {data?.is_of_one_host ? 'Changes, and the incidents of this host' : 'History of the cluster'}
           </h2>
           <Choice label="Service" filter="service" among={data?.roster.services} />
           <Choice label="Site" filter="site" among={data && placesIn(data.roster)} />
@@ -113,27 +121,19 @@ export function HistoryPage({ past: { data, error, stale } }: { readonly past: L
             />
           </label>
         </div>
-        {timeline === undefined ? <Pending error={error} /> : <Problem error={error} />}
-        {timeline?.missing
+        {data === undefined ? <Pending error={error} /> : <Problem error={error} />}
+        {data?.missing
           .filter(({ explained }) => !explained)
           .map(({ peer_id, host, error }) => (
             <p key={peer_id} class="muted">
               No record of {host}: {error}.
             </p>
           ))}
-        {timeline?.entries.length === 0 && <Empty>Nothing happened in this period.</Empty>}
-        {!!timeline?.entries.length && (
-          <div class="events">
-            <Table columns={['Time', 'Kind', 'What happened', 'By']}>
-              {timeline.entries.toReversed().map((entry) => (
-                <Row key={`${entry.time} ${entry.text}`} entry={entry} />
-              ))}
-            </Table>
-          </div>
-        )}
-        {timeline?.is_complete === false && (
+        {data?.entries.length === 0 && <Empty>Nothing happened in this period.</Empty>}
+        {!!data?.entries.length && <EntryTable entries={data.entries} />}
+        {data?.is_complete === false && (
           <p class="heading">
-            <Link to={{ span: place.span ?? '30d', end: timeline.entries[0]?.time }}>Older entries</Link>
+            <Link to={{ span: place.span ?? '30d', end: data.entries[0]?.time }}>Older entries</Link>
           </p>
         )}
       </section>

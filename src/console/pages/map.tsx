@@ -1,50 +1,66 @@
-import type { Network } from '../answers.ts';
-import { counted, memberNoun } from '../format.ts';
+/** The map. Beside it stand the sites, or on the page `peers` and in a cluster without sites, the services. */
+import type { Network, State } from '../answers.ts';
+import { Canvas } from '../canvas.tsx';
+import { useClusterState } from '../cluster.ts';
+import { counted } from '../format.ts';
 import { MapSentence } from '../incident-list.tsx';
-import { NetworkMap } from '../network-map.tsx';
-import { useObserved } from '../observed.ts';
-import { Badge, Empty, Link, NeedsScope } from '../parts.tsx';
+import { Badge, Empty, Link, NeedsScope, Pending, Problem } from '../parts.tsx';
 import { ServiceList } from '../service-list.tsx';
 import { useSession } from '../session.ts';
-import { IllSites } from '../site-list.tsx';
-import { SiteMapPage } from './site-map.tsx';
+import { IllHosts } from '../site-list.tsx';
+import { linesBetween, nodesFound, nodesOf } from '../sites/nodes.ts';
+import { Legend, Picture } from '../sites/picture.tsx';
+import { starHeight } from '../sites/star.ts';
+import { SiteTable } from '../sites/table.tsx';
 
-export const MapPage = ({ network }: { readonly network: Network }) =>
-  network.site_map ? (
-    <SiteMapPage network={network} map={network.site_map} />
-  ) : (
-    <PeersPage network={network} />
-  );
+function countsOf({ sites, services }: Network, { services: visible }: State): string {
+  const routes = services.reduce((sum, one) => sum + one.route_count, 0);
+  const more = visible ? [counted(services.length, 'service'), counted(routes, 'route')] : [];
+  return [counted(sites.length, 'site'), ...more].join(' · ');
+}
 
-export function PeersPage({ network }: { readonly network: Network }) {
+export function MapPage({ network }: { readonly network: Network }) {
   const { api, place, zone } = useSession();
-  const { story, observations } = useObserved(network);
+  const { data: state, error, stale } = useClusterState(place.page === 'peers');
+  if (!api.may('peers.read') && !api.may('services.read')) return <NeedsScope scope="peers.read" />;
+  if (state === undefined) return <Pending error={error} />;
+  const showsSites = state.sites !== undefined && place.page !== 'peers';
+  const nodes = nodesOf(network, state);
+  const lines = linesBetween(nodes, network, state);
+  const service = network.services.find(({ id }) => id === place.focus);
+  const ends = service ? [service.source_peer_id, service.target_peer_id] : place.focus?.split(',');
+  const selected = nodes.filter(({ members }) => members.some(({ id }) => ends?.includes(id)));
+  const found = showsSites ? nodesFound(nodes, place.search) : selected.length > 0 ? selected : undefined;
+  const other = { page: showsSites ? 'peers' : 'map', focus: undefined, search: undefined };
   return (
-    <div class="map-page">
-      <IllSites network={network} observations={observations} />
+    <div class="map-page" aria-busy={stale}>
+      {!showsSites && <IllHosts members={state.members} />}
       <section class="card map" aria-label="Map">
         <p class="heading">
           <Badge tone={place.at ? 'past' : 'up'}>{place.at ? zone.text(network.time) : 'Live'}</Badge>
-          <span class="muted grow">
-            {counted(network.sites.length, memberNoun(network))}
-            {api.may('services.read') &&
-              ` · ${counted(network.services.length, 'service')} · ${counted(
-                network.services.reduce((sum, one) => sum + one.route_count, 0),
-                'route',
-              )}`}
-          </span>
-          {network.site_map && <Link to={{ page: 'map', focus: undefined, search: undefined }}>Sites</Link>}
+          {state.summary ? (
+            <b class="summary grow">{state.summary}</b>
+          ) : (
+            <span class="muted grow">{countsOf(network, state)}</span>
+          )}
+          {state.sites && <Link to={other}>{showsSites ? 'Services' : 'Sites'}</Link>}
         </p>
-        <MapSentence story={story} day={network.time} />
-        {network.sites.length > 0 ? (
-          <NetworkMap network={network} observations={observations} />
-        ) : api.may('peers.read') ? (
+        <Problem error={error} />
+        <MapSentence problems={state.problems} day={network.time} />
+        {nodes.length === 0 ? (
           <Empty>This host was not in a cluster at that time.</Empty>
         ) : (
-          <NeedsScope scope="peers.read" />
+          <Canvas height={starHeight(nodes.length)}>
+            {(room) => <Picture {...{ nodes, lines, found, room }} />}
+          </Canvas>
         )}
+        <Legend lines={lines} />
       </section>
-      <ServiceList network={network} observations={observations} />
+      {showsSites ? (
+        <SiteTable sites={(found ?? nodes).flatMap(({ site }) => site ?? [])} day={network.time} />
+      ) : (
+        <ServiceList network={network} state={state} />
+      )}
     </div>
   );
 }

@@ -1,21 +1,18 @@
 /** One site: its networks, gateways, links, access rules, availability and traffic. */
-import { useMemo } from 'preact/hooks';
 import { roundTripText } from '../../../events/text/uplink-text.ts';
-import type { Collected } from '../../../projections/verdict/collect.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
+import { inOrder } from '../../../projections/verdict/story-text.ts';
 import { lengthText } from '../../audit/html.ts';
 import { percentText } from '../../audit/report-opening.ts';
 import { namedRuleText } from '../../vocabulary/text/access-text.ts';
-import type { Network, Observations, SiteMap } from '../answers.ts';
+import type { Member, Network, Past, SiteMap } from '../answers.ts';
+import { useClusterState } from '../cluster.ts';
 import { counted, figuresText, rateText } from '../format.ts';
 import { IncidentList } from '../incident-list.tsx';
-import { useObserved } from '../observed.ts';
 import { Badge, Empty, Link, NeedsScope, Pending, Table, Time } from '../parts.tsx';
 import { type Loaded, useAnswer, useSession } from '../session.ts';
-import { uplinkTone, uplinkWord } from '../site-states.ts';
-import { pastOf } from '../sites/availability.ts';
 import { LINE_TONES, linesOf, type SiteLine } from '../sites/lines.ts';
-import { ROLES } from '../sites/states.ts';
+import { ROLES, uplinkTone, uplinkWord } from '../sites/states.ts';
 import { SiteLink, StateText } from '../sites/table.tsx';
 import { SiteTraffic } from '../sites/traffic.tsx';
 
@@ -40,25 +37,27 @@ function Networks({ settings: { networks, local_networks = [] } }: { readonly se
   );
 }
 
-function Gateways(props: {
+function Gateways({
+  site,
+  settings,
+  members,
+}: {
   site: SiteState;
   settings: Settings;
-  network: Network;
-  observations: Observations;
+  members: readonly Member[];
 }) {
-  const { site, settings, network, observations } = props;
   return (
     <section class="card" aria-label="Gateways">
       <h2>Gateways</h2>
       {site.gateways.length === 0 && <p class="muted">This site has no gateway.</p>}
       <ul class="rows">
         {site.gateways.map(({ id, name, is_active, is_up }) => {
-          const { reason, uplinks = [] } = observations.get(id) ?? {};
+          const { address, reason, uplinks = [] } = members.find((one) => one.id === id) ?? {};
           return (
             <li key={id}>
               <p class="heading">
                 <Link to={{ page: 'peers', focus: id }}>{name}</Link>
-                <code class="muted grow">{network.sites.find((one) => one.id === id)?.address}</code>
+                <code class="muted grow">{address}</code>
                 {is_active && <Badge tone="info">active</Badge>}
                 <Badge tone={is_up === null ? 'unknown' : is_up ? 'up' : 'down'} />
               </p>
@@ -147,12 +146,18 @@ function AccessRules({ site }: { readonly site: string }) {
   );
 }
 
-function Figures({ collected, site }: { readonly collected: Collected; readonly site: string }) {
-  const past = useMemo(() => pastOf(collected, site), [collected, site]);
-  if (collected.is_limited)
+function Figures({ past, site }: { readonly past: Past; readonly site: string }) {
+  const found = past.sites.find(({ id }) => id === site);
+  if (past.is_of_one_host)
     return <p class="muted">Only the console of a full member has the records of all sites.</p>;
-  if (past === undefined) return <p class="muted">This site had no gateway in this period.</p>;
-  const { available, down, possibly_down, unknown, outages, incidents } = past;
+  if (found === undefined) return <p class="muted">This site had no gateway in this period.</p>;
+  const {
+    available_ms: available,
+    down_ms: down,
+    possibly_down_ms: possibly_down,
+    unknown_ms: unknown,
+    outage_count: outages,
+  } = found;
   const all = available + down + possibly_down + unknown;
   if (unknown === all) return <p class="muted">No host has a record of this site in this period.</p>;
   const bounds = new Set([available, all - down].map((ms) => Number(percentText(ms, all))));
@@ -169,23 +174,24 @@ function Figures({ collected, site }: { readonly collected: Collected; readonly 
       </p>
       <p class="muted">{parts.filter(Boolean).join(', ')}</p>
       <ul class="rows">
-        {incidents.slice(0, MAX_OUTAGES).map(({ from, until, summary }) => (
-          <li key={`${from} ${summary}`}>
-            {from && (
+        {found.outages
+          .toReversed()
+          .slice(0, MAX_OUTAGES)
+          .map(({ from, until, cause }) => (
+            <li key={from}>
               <Link to={{ page: 'map', at: from }}>
                 <Time of={from} />
-              </Link>
-            )}{' '}
-            {summary}
-            {from && until && ` (${lengthText(Date.parse(until) - Date.parse(from))})`}
-          </li>
-        ))}
+              </Link>{' '}
+              {cause === 'lan' ? 'LAN unreachable' : 'down'} (
+              {until ? lengthText(Date.parse(until) - Date.parse(from)) : 'ongoing'})
+            </li>
+          ))}
       </ul>
     </>
   );
 }
 
-function Availability({ past: { data, error, stale }, site }: { past: Loaded<Collected>; site: string }) {
+function Availability({ past: { data, error, stale }, site }: { past: Loaded<Past>; site: string }) {
   const { api } = useSession();
   return (
     <section class="card" aria-label="Availability" aria-busy={stale}>
@@ -193,7 +199,7 @@ function Availability({ past: { data, error, stale }, site }: { past: Loaded<Col
       {!api.may('history.read') ? (
         <NeedsScope scope="history.read" />
       ) : data ? (
-        <Figures collected={data} site={site} />
+        <Figures past={data} site={site} />
       ) : (
         <Pending error={error} />
       )}
@@ -201,9 +207,12 @@ function Availability({ past: { data, error, stale }, site }: { past: Loaded<Col
   );
 }
 
-export function SitePage({ network, past }: { readonly network: Network; readonly past: Loaded<Collected> }) {
-  const { place, zone } = useSession();
-  const { observations, story, sites } = useObserved(network);
+export function SitePage({ network, past }: { readonly network: Network; readonly past: Loaded<Past> }) {
+  const { api, place, zone } = useSession();
+  const { data: state, error } = useClusterState(true);
+  if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
+  if (state === undefined) return <Pending error={error} />;
+  const { sites = [], members, story } = state;
   const map = network.site_map;
   const site = sites.find(({ id }) => id === place.focus);
   const settings = map?.sites.find(({ id }) => id === place.focus);
@@ -217,8 +226,9 @@ export function SitePage({ network, past }: { readonly network: Network; readonl
   const hub = sites.find(({ role }) => role === 'hub')?.gateways.filter(({ is_up }) => is_up !== false) ?? [];
   const isOwn = (id: string): boolean => site.gateways.some((one) => one.id === id);
   // A warning that many hosts share belongs on the page Health.
-  const incidents = story.incidents.filter(
-    ({ site_ids, severity }) => site_ids.some(isOwn) && (severity === 'critical' || site_ids.every(isOwn)),
+  const incidents = (story?.incidents ?? []).filter(
+    ({ site_ids, severity }) =>
+      severity !== 'info' && site_ids.some(isOwn) && (severity === 'critical' || site_ids.every(isOwn)),
   );
   return (
     <div class="stack site-page">
@@ -231,10 +241,10 @@ export function SitePage({ network, past }: { readonly network: Network; readonl
         <Link to={{ page: 'history', site: site.id }}>History</Link>
         {back}
       </div>
-      <IncidentList story={{ ...story, incidents, missing: [] }} day={network.time} />
+      <IncidentList problems={inOrder(incidents)} day={network.time} />
       <div class="parts">
         <Networks settings={settings} />
-        <Gateways {...{ site, settings, network, observations }} />
+        <Gateways {...{ site, settings, members }} />
         <Links site={site} lines={linesOf(sites, map?.layout.links)} />
         <AccessRules site={site.id} />
         <Availability past={past} site={site.id} />

@@ -15,6 +15,9 @@ const RING_PITCH = 19;
 const MAX_RINGS = 5;
 /** The label of a dot. Its letters are bold, and 12 px high. */
 const NAME = { letter: 8, margin: 16, height: 22 };
+/** The label of a line, and its short form with only the number of its services. */
+const LABEL = { width: 168, height: 24 };
+const BUBBLE = { width: 34, height: 24 };
 /** The shortest line that shows its color. */
 const MIN_LINE = 22;
 /** The turns of the ring that are tried, in parts of the distance between two branches. */
@@ -61,7 +64,7 @@ export function starOf(hubCount: number, count: number, given: Size): Star {
     const { size, width, height } = card;
     const hubs = hubCards(hubCount, size === 'large' ? LARGE : SMALL, room);
     const isClear = (box: Box) => !hubs.some((hub) => overlap(grown(hub, 2 * MIN_LINE), box));
-    const [branches] = TURNS.map((turn) => spread(count, { width, height }, room, 0, turn))
+    const [branches] = TURNS.map((turn) => spread(count, { width, height }, room, turn))
       .filter((ring) => areApart(ring) && ring.every(isClear))
       .sort((a, b) => Number(isInLine(a, hubs)) - Number(isInLine(b, hubs)));
     if (branches) return { ...room, hubs, branches: branches.map((box) => ({ ...box, size })) };
@@ -79,43 +82,69 @@ export function starOf(hubCount: number, count: number, given: Size): Star {
 export const starHeight = (sites: number): number => Math.max(400, 3 * sites);
 
 /** The path between the middles of two cards, which cover its ends. It bends as little as the other cards allow. */
-export function pathBetween(from: Box, to: Box, { hubs, branches, width, height }: Star): string {
+export function pathBetween(from: Box, to: Box, { hubs, branches, width, height }: Star, isService: boolean) {
   const isSpoke = hubs.some((hub) => hub === from || hub === to);
   // A direct link that passed between the hubs would seem to end there.
   const middle = isSpoke ? hubs : hubs.map((hub) => ({ ...hub, height: hub.height + 2 * MIN_LINE }));
   const others = [...middle, ...branches].filter((one) => one !== from && one !== to && one.size !== 'dot');
   const [dx, dy] = [to.x - from.x, to.y - from.y];
   const length = Math.hypot(dx, dy);
-  const controls = BENDS.map((bend) => ({
-    x: Math.round(from.x + dx / 2 + (dy * bend) / length),
-    y: Math.round(from.y + dy / 2 - (dx * bend) / length),
-  }));
+  // A service between two sites stays apart from their link.
+  const controls = BENDS.slice(Number(isService && hubs.length > 0 && branches.length <= CARDS[1].most)).map(
+    (bend) => ({
+      x: Math.round(from.x + dx / 2 + (dy * bend) / length),
+      y: Math.round(from.y + dy / 2 - (dx * bend) / length),
+    }),
+  );
+  function pointAt(control: Point, t: number): Point {
+    const along = (axis: keyof Point) =>
+      (1 - t) ** 2 * from[axis] + 2 * t * (1 - t) * control[axis] + t ** 2 * to[axis];
+    return { x: along('x'), y: along('y') };
+  }
   const isFree = (control: Point): boolean =>
     SAMPLES.every((t) => {
-      const along = (axis: keyof Point) =>
-        (1 - t) ** 2 * from[axis] + 2 * t * (1 - t) * control[axis] + t ** 2 * to[axis];
-      const [x, y] = [along('x'), along('y')];
+      const { x, y } = pointAt(control, t);
       const isInside = x > 0 && x < width && y > 0 && y < height;
       return isInside && !others.some((card) => overlap(card, { x, y, width: 8, height: 8 }));
     });
   // Among many dots, a straight line behind a hub is easier to follow than a crowd of curves.
   const isStraight = isSpoke && branches[0]?.size === 'dot';
-  const { x, y } = (isStraight ? undefined : controls.find(isFree)) ?? controls[0] ?? from;
-  return `M${from.x} ${from.y}Q${x} ${y} ${to.x} ${to.y}`;
+  const control = (isStraight ? undefined : controls.find(isFree)) ?? controls[0] ?? from;
+  return {
+    path: `M${from.x} ${from.y}Q${control.x} ${control.y} ${to.x} ${to.y}`,
+    /** For a label, the best first. */
+    points: isService ? [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8].map((t) => pointAt(control, t)) : [],
+  };
 }
 
-/** Returns a function that gives a dot's name the first free spot on its line to the hub, if there is one. */
-export function placeNames({ hubs, branches }: Star): (dot: Box, name: string) => Box | undefined {
-  const taken: Box[] = [...hubs, ...branches.map((dot) => grown(dot, -6))];
-  return (dot, name) => {
-    const [hub = dot] = hubs;
-    const free = SAMPLES.map((t) => ({
-      width: NAME.margin + NAME.letter * name.length,
-      height: NAME.height,
-      x: Math.round(dot.x + (hub.x - dot.x) * t),
-      y: Math.round(dot.y + (hub.y - dot.y) * t),
-    })).find((box) => !taken.some((other) => overlap(box, other)));
+/** Gives each label a spot that is free of cards and earlier labels, if there is one. */
+export function placeLabels({ hubs, branches, width, height }: Star) {
+  const taken: Box[] = [...hubs, ...branches.map((one) => (one.size === 'dot' ? grown(one, -6) : one))];
+  function take<Spot extends Box>(spots: readonly Spot[]): Spot | undefined {
+    const isInside = (box: Box) =>
+      Math.abs(box.x - width / 2) <= (width - box.width) / 2 &&
+      Math.abs(box.y - height / 2) <= (height - box.height) / 2;
+    const free = spots.find((box) => isInside(box) && !taken.some((other) => overlap(box, other)));
     if (free) taken.push(free);
     return free;
+  }
+  const [middle = { x: width / 2, y: height / 2 }] = hubs;
+  return {
+    /** On the way from a dot to the middle. */
+    forName: (dot: Box, name: string) =>
+      take(
+        SAMPLES.map((t) => ({
+          width: NAME.margin + NAME.letter * name.length,
+          height: NAME.height,
+          x: Math.round(dot.x + (middle.x - dot.x) * t),
+          y: Math.round(dot.y + (middle.y - dot.y) * t),
+        })),
+      ),
+    forLine: (points: readonly Point[]) =>
+      take(
+        [LABEL, BUBBLE].flatMap((size) =>
+          points.map((point) => ({ ...point, ...size, hasWords: size === LABEL })),
+        ),
+      ),
   };
 }

@@ -3,14 +3,15 @@
 import { roundTripText } from '../../../events/text/uplink-text.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
 import { countsText, illFirst } from '../../../projections/verdict/site-text.ts';
-import type { SiteMap } from '../answers.ts';
 import { rateText } from '../format.ts';
-import { Empty, Link, Table } from '../parts.tsx';
+import { Empty, Link, Name, Table } from '../parts.tsx';
 import { useSession } from '../session.ts';
 import { ROLES, toneOf } from './states.ts';
 
 export const SiteLink = ({ site: { id, name } }: { readonly site: Pick<SiteState, 'id' | 'name'> }) => (
-  <Link to={{ page: 'site', focus: id, search: undefined }}>{name}</Link>
+  <Link to={{ page: 'site', focus: id, search: undefined }}>
+    <Name text={name} />
+  </Link>
 );
 
 /** `down since 08:31:02`. @param day a time whose date goes without saying */
@@ -25,19 +26,6 @@ export function StateText({ site, day }: { readonly site: SiteState; readonly da
   );
 }
 
-/** The sites whose name, state, gateways or networks have all words of the search. Undefined without a search. */
-export function sitesFound(sites: readonly SiteState[], map: SiteMap, search = '') {
-  if (search.trim() === '') return undefined;
-  const words = search.toLowerCase().split(/\s+/);
-  const networks = new Map(map.sites.map((one) => [one.id as string, one.networks]));
-  return sites.filter(({ id, name, state, text, gateways }) => {
-    const all = [name, state, text, ...gateways.map((one) => one.name), ...(networks.get(id) ?? [])].join(
-      ' ',
-    );
-    return words.every((word) => all.toLowerCase().includes(word));
-  });
-}
-
 export function SiteTable({ sites, day }: { readonly sites: readonly SiteState[]; readonly day: string }) {
   const { place, go } = useSession();
   const rows = illFirst(sites);
@@ -50,7 +38,7 @@ export function SiteTable({ sites, day }: { readonly sites: readonly SiteState[]
       <input
         type="search"
         aria-label="Find site"
-        placeholder="Find by name, network or state"
+        placeholder="Find by name, address or state"
         value={place.search ?? ''}
         onInput={(event) => go({ search: event.currentTarget.value }, 'replace')}
       />

@@ -9,6 +9,9 @@ import { Plot } from '../plot.tsx';
 import { aligned, ticksOf } from '../samples.ts';
 import { TICK_MS, useLoad, useSession } from '../session.ts';
 
+/** Ten minutes. The gateway itself is asked, and an idle one must stay idle. */
+const IDLE_TICKS = 120;
+
 interface Props {
   readonly site: SiteState;
   /** The gateway of the hub, which has measured a branch that gives no answer itself. */
@@ -20,7 +23,8 @@ export function SiteTraffic({ site, witness, time }: Props) {
   const { api, place, pulse } = useSession();
   const range = { since: '0', ...rangeOf(place) };
   const ticksAStep = useRef(1);
-  const version = place.end ?? Math.floor((pulse.tick ?? 0) / ticksAStep.current);
+  const ticks = Math.max(ticksAStep.current, site.bits_per_second ? 1 : IDLE_TICKS);
+  const version = place.end ?? `${!site.bits_per_second} ${Math.floor((pulse.tick ?? 0) / ticks)}`;
   const ask = (host: string, id?: string) =>
     api.get('/v1/traffic/samples', { id, ...range }, { host, timeoutMs: TICK_MS }).catch(() => undefined);
 

@@ -11,7 +11,7 @@ import type { SiteLayout } from '../../../projections/views.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import type { HeldReport } from '../contract.ts';
 import type { Reply, Request, State } from '../messages.ts';
-import { maxReportLength, REPORT_HOLDERS, REPORT_REQUESTS } from '../parameters.ts';
+import { maxReportLength, PASSED_REPORT_LIFETIME, REPORT_HOLDERS, REPORT_REQUESTS } from '../parameters.ts';
 import type { CallResult } from './channel.ts';
 import type { MachineDeps } from './core.ts';
 import type { Link } from './links.ts';
@@ -118,7 +118,9 @@ export function createHostReports(deps: HostReportsDeps): HostReports {
       return last?.report?.version === status || last?.after === link.remote;
     // An agent of 1.11 names no report, and refuses the request.
     if (views.peers.get(link.peer)?.agent_version?.startsWith('1.')) return true;
-    return last !== undefined && last.after?.head === head && clock.monotonic() - last.at < maxAgeMs;
+    // Only the member's own log shows that nothing has happened there.
+    const lifetime = sender === link ? maxAgeMs : Math.min(maxAgeMs, PASSED_REPORT_LIFETIME);
+    return last !== undefined && last.after?.head === head && clock.monotonic() - last.at < lifetime;
   }
 
   function held(peer: PeerId): HeldReport | undefined {

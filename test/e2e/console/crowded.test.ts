@@ -1,15 +1,18 @@
-/** The map of a large cluster, as the browser lays it out. The other sites are silent, so the test supplies their observations. */
+/** The map of a large cluster, as the browser lays it out. The test plays the other members. */
 import t from 'tap';
-import { createHarness } from '../../unit/api/harness.ts';
 import { LAYOUT_FAULTS, openBrowser } from './browser.ts';
+import { createPlayedAgent } from './played-members.ts';
 
-const agent = createHarness(t);
+const agent = createPlayedAgent(t, {
+  isDown: () => false,
+  reaches: (from, to) => from !== sites[2] || to !== sites[4],
+  since: () => new Date(agent.clock.now()).toISOString(),
+});
 const identity = await agent.bootstrap({ nodes: 20, services: 200 });
 const token = await agent.token(identity.client_id, identity.client_secret);
 const names =
   'london paris rome oslo johannesburg-datacentre-2 lima tokyo perth reykjavik WWWWWWWWWWWWWW mumbai';
 const sites = [agent.log.origin, ...names.split(' ').map((name) => agent.admit(name))];
-const observations: { id: string; state: string; reason: null; bits_per_second: number }[] = [];
 for (let number = 0; number < 100; number += 1) {
   const from = number % 12;
   const body = {
@@ -17,11 +20,11 @@ for (let number = 0; number < 100; number += 1) {
     source_peer_id: sites[from],
     target_peer_id: sites[(from + 1 + ((number * 7) % 5)) % 12],
   };
-  const { id } = (await agent.send('POST', '/v1/services', { token, body })).body;
-  const state = number % 19 === 18 ? 'down' : number % 40 === 30 ? 'degraded' : 'up';
-  observations.push({ id, state, reason: null, bits_per_second: number % 9 === 0 ? 4e7 : 0 });
+  await agent.send('POST', '/v1/services', { token, body });
 }
-for (const id of sites) observations.push({ id, state: 'up', reason: null, bits_per_second: 0 });
+const cut = agent.views.services
+  .list()
+  .filter((one) => one.source_peer_id === sites[2] && one.target_peer_id === sites[4]);
 
 const { port } = await agent.listening();
 const { page, url, signIn, holds, close } = await openBrowser({
@@ -29,7 +32,6 @@ const { page, url, signIn, holds, close } = await openBrowser({
   close() {},
 });
 t.teardown(close);
-await page.route('**/v1/timeline/observations*', (route) => route.fulfill({ json: { observations } }));
 await page.goto(url);
 await signIn(identity);
 await page.locator('.label[data-tone=down]').first().waitFor();
@@ -49,12 +51,12 @@ for (const [width, height] of [
 
 t.test('the table begins with the faults; a search or a label narrows it', async (t) => {
   const states = () => page.locator('.services tbody .badge').allTextContents();
-  t.strictSame((await states()).slice(0, 7), [...Array(5).fill('not carried'), 'degraded', 'degraded']);
+  t.strictSame((await states()).slice(0, cut.length + 1), [...cut.map(() => 'rejected'), 'carried']);
   t.equal((await states()).length, 100);
   await page.getByLabel('Find service').fill('payroll down');
-  await holds("document.querySelectorAll('.services tbody tr').length === 1");
+  await holds(`document.querySelectorAll('.services tbody tr').length === ${cut.length}`);
   await page.getByLabel('Find service').fill('');
-  await page.locator('.label[title*=" services"]').first().click();
-  await page.locator('.services h2', { hasText: ' and ' }).waitFor();
+  await page.locator('.label[data-tone=down]').click();
+  await page.locator('.services').getByRole('link', { name: 'Show all' }).waitFor();
   t.ok((await states()).length < 5);
 });

@@ -50,7 +50,11 @@ t.test(
     await open('History');
     await sees(/Incidentlondon cannot reach the servers in its network \(ongoing\); failing: web/);
     await open('Drift');
-    t.notMatch(await sees(/No such event on sydney, london/), /connections fail/, 'a dead LAN is no drift');
+    t.notMatch(
+      await sees(/on other membersNone in the period/),
+      /connections fail/,
+      'a dead LAN is no drift',
+    );
 
     const at = new Date().toISOString();
     isFailing = false;

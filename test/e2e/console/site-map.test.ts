@@ -13,7 +13,6 @@ async function open(t: Test, count: number) {
   t.teardown(browser.close);
   const errors: Error[] = [];
   page.on('pageerror', (error) => errors.push(error));
-  await offices.supply(page);
   await page.goto(browser.url);
   await browser.signIn(offices.identity);
   await page.locator('.summary').waitFor();
@@ -79,23 +78,17 @@ t.test('4 sites', async (t) => {
 
   await page.locator('.site[data-tone=down]').click();
   const part = (name: string, rows = 'li') => texts(`[aria-label="${name}"] ${rows}`);
-  await page.getByText('1 outage').waitFor();
   await page.getByText('rule 1').waitFor();
   t.match(await part('Networks'), { length: 1, 0: '10.3.0.0/24' });
   t.match(await part('Gateways'), { length: 1, 0: /^oslo.*down.*connection timeout$/ });
   t.strictSame(await part('Links', 'tbody tr'), ['hq hubdown', 'paris directdown', 'dr standby hubdown']);
   t.strictSame(await part('Access rules'), ['deny oslo → hq (TCP 22)rule 1: <b>tills']);
-  // The hub has no copy of this gateway's record.
-  t.match(await part('Availability', 'p'), [
-    /^0 to (89\.9|90)[\d.]* % of 40 min/,
-    /^1 outage, down for 4 min.*, no record of 36 min/,
-  ]);
 
   await openPage('Changes');
   await t.resolves(page.getByLabel('Commands').getByText('site oslo created: +10.3.0.0/24').waitFor());
   await openPage('Map');
-  await page.getByRole('link', { name: 'Peers and services' }).click();
-  await t.resolves(page.getByText('5 peers · ').waitFor());
+  await page.getByRole('link', { name: 'Services', exact: true }).click();
+  await t.resolves(page.locator('.services').getByRole('link', { name: 'oslo-hq' }).waitFor());
 });
 
 t.test('200 sites', async (t) => {
@@ -127,9 +120,13 @@ t.test('200 sites', async (t) => {
   t.strictSame(await texts('.label'), ['shop-77', 'rome'], 'only the ill sites have their names on the map');
   t.strictSame((await texts('.sites tbody a')).slice(0, 3), ['shop-77', 'rome', 'hq']);
 
-  await page.getByLabel('Find site').fill('10.150.0');
+  await page.getByLabel('Find site').fill('10.150.0.77');
   await holds("document.querySelectorAll('.sites tbody tr').length === 1");
-  t.strictSame(await texts('.label'), ['shop-119'], 'a search names its site on the map');
+  t.strictSame(
+    await texts('.label'),
+    ['shop-119'],
+    "a search for a client's address names its site on the map",
+  );
 
   await page.setViewportSize({ width: 390, height: 844 });
   await holds(

@@ -1,11 +1,9 @@
 /** Head offices with branches: three real agents with uplinks, and 30 sites of which only one has an agent. */
-import type { Page } from 'playwright-core';
 import type { Test } from 'tap';
 import { cutLines } from '../../../ops/lab/uplinks.ts';
-import type { Observation } from '../../../src/console/answers.ts';
-import { createHarness } from '../../unit/api/harness.ts';
 import { callerOf, eventually } from '../scenes/cluster.ts';
 import { createUplinkCluster, TWO_WIRES } from '../scenes/uplinks.ts';
+import { createPlayedAgent } from './played-members.ts';
 
 export async function createThreeSites() {
   const cluster = await createUplinkCluster({
@@ -36,12 +34,24 @@ const BRANCHES = `aberdeen bath belfast brighton bristol cambridge cardiff derby
 
 /** Leeds is dead, and York is on its standby. */
 export async function createThirtySites(t: Pick<Test, 'teardown'>) {
-  const agent = createHarness(t);
+  const nameOf = (id: string) => agent.views.peers.get(id)?.name;
+  const agent = createPlayedAgent(t, {
+    isDown: (id) => nameOf(id) === 'leeds',
+    reaches: () => true,
+    since: () => new Date(agent.clock.now()).toISOString(),
+    uplinksOf(id) {
+      const [dsl, lte] = nameOf(id) === 'york' ? ['down', 'carrying'] : ['carrying', 'ready'];
+      return ['head-office', 'leeds'].includes(nameOf(id))
+        ? []
+        : [
+            { name: 'dsl', standby: false, state: dsl, reason: dsl === 'down' ? 'dsl has no carrier' : null },
+            { name: 'lte', standby: true, state: lte, reason: null },
+          ];
+    },
+  });
   const identity = await agent.bootstrap({ nodes: 30, services: 30 });
   const token = await agent.token(identity.client_id, identity.client_secret);
   await agent.send('PUT', `/v1/peers/${agent.log.origin}`, { token, body: { name: 'head-office' } });
-  const up = { state: 'up', reason: null, bits_per_second: null } as const;
-  const observations: Observation[] = [{ id: agent.log.origin, ...up }];
   for (const name of BRANCHES.split(/\s+/)) {
     const site = agent.admit(name);
     const body = {
@@ -50,33 +60,11 @@ export async function createThirtySites(t: Pick<Test, 'teardown'>) {
       target_peer_id: agent.log.origin,
       on_failure: 'direct',
     };
-    const { id } = (await agent.send('POST', '/v1/services', { token, body })).body;
-    const isOnStandby = name === 'york';
-    const uplinks = [
-      {
-        name: 'dsl',
-        standby: false,
-        state: isOnStandby ? 'down' : 'carrying',
-        reason: isOnStandby ? 'dsl has no carrier' : null,
-      },
-      { name: 'lte', standby: true, state: isOnStandby ? 'carrying' : 'ready', reason: null },
-    ] as const;
-    if (name === 'leeds') observations.push({ id: site, ...up, state: 'down', reason: 'connection timeout' });
-    else observations.push({ id: site, ...up, uplinks: [...uplinks] }, { id, ...up });
+    await agent.send('POST', '/v1/services', { token, body });
   }
   const { port } = await agent.listening();
   return {
     identity,
     address: { url: `http://127.0.0.1:${port}/console`, close() {} },
-    /** The other sites are silent, so the scene supplies their observations and conditions. */
-    async supply(page: Page) {
-      const conditions = [{ code: 'peer-unreachable', severity: 'critical', subject: 'leeds', text: '' }];
-      await page.route('**/v1/timeline/observations*', (route) => route.fulfill({ json: { observations } }));
-      await page.route('**/v1/cluster/status*', (route) =>
-        route.fulfill({
-          json: { conditions: route.request().headers()['x-arctic-peer'] ? [] : conditions, peers: [] },
-        }),
-      );
-    },
   };
 }

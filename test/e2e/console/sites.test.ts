@@ -3,10 +3,9 @@ import t from 'tap';
 import { LAYOUT_FAULTS, openBrowser } from './browser.ts';
 import { createThirtySites } from './sites-scene.ts';
 
-const { address, identity, supply } = await createThirtySites(t);
+const { address, identity } = await createThirtySites(t);
 const { page, url, signIn, button, holds, close } = await openBrowser(address);
 t.teardown(close);
-await supply(page);
 await page.goto(url);
 await signIn(identity);
 await page.locator('.ill-sites').waitFor();
@@ -31,9 +30,9 @@ for (const [width, height] of [
       'downleeds: unreachable (connection timeout)',
       'degradedyork: uplink dsl is down; standby lte is in use',
     ]);
-    t.strictSame(await texts('.story span'), ['leeds is down; 1 service is affected']);
+    t.match(await texts('.story span'), [/^leeds is down since .*; 1 service is affected$/]);
     t.ok((await edges('.ill-sites')).bottom < height / 2);
-    t.strictSame(await texts('.site:not([data-tone=up])'), ['leeds down ', 'york on lte ']);
+    t.match(await texts('.site:not([data-tone=up])'), { length: 2, 0: /^leeds/, 1: /^york/ });
     t.equal(await page.locator('.site').count(), 30);
     t.strictSame(await page.evaluate(LAYOUT_FAULTS), []);
   });

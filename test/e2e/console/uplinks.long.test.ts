@@ -29,7 +29,7 @@ const open = async (host: number) =>
 t.test('the map names the ill site, then and later', { timeout: 600_000 }, async (t) => {
   await page.goto(url);
   await signIn(member(0).identity);
-  await shows(/wan0 carrying wan1 carrying.*wan0 carrying wan1 ready/s, '.site');
+  await shows(/wan0 carrying ?wan1 carrying.*wan0 carrying ?wan1 ready/s, '.site');
   const moments: [time: string, expected: RegExp][] = [];
   /** The record follows the live state by a few seconds. */
   async function lasts(expected: RegExp, conditions: number, hosts = [0, 1, 2]): Promise<void> {

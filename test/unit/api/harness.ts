@@ -125,6 +125,9 @@ export function createHarness(
     readonly tls?: ApiOptions['tls'];
     readonly traffic?: Partial<TrafficSide>;
     readonly overUplinks?: Paths;
+    readonly gossip?: Partial<PeerSide>;
+    readonly observed?: (peer: PeerId) => Partial<ReturnType<PeerSide['observed']>>;
+    readonly detours?: ApiDeps['detours'];
     readonly tunnels?: TunnelSide;
     /** The growth of the counters at each reading. */
     readonly counted?: () => Counted;
@@ -196,7 +199,7 @@ export function createHarness(
     planRewind: () => PLAN,
     locksOut: listen.locksOut ?? (() => false),
     findWay: async () => ({ by: 'address' }),
-    observed: () => ({
+    observed: (peer) => ({
       state: listen.peerState?.() ?? 'active',
       last_seen_at: new Date(START).toISOString(),
       reason: null,
@@ -207,6 +210,7 @@ export function createHarness(
       projection_digest: null,
       clock_skew_ms: 0,
       changes_held_until: null,
+      ...listen.observed?.(peer),
     }),
     allowance: () => ({ bytes: 4 * 1_048_576, session: 'member' }),
     handle: async (message) => {
@@ -307,7 +311,7 @@ export function createHarness(
       recovery: createRecoveryToken(recoveryFile, random),
       trustRoots: () => [{ name: 'test', publicKey: root.publicKey }],
       advertise: () => ({ address: '192.0.2.1:8080', endpoints: ['http://192.0.2.1:8080'] }),
-      peerSide,
+      peerSide: { ...peerSide, ...listen.gossip },
       copies: createCopies({ log, signer: identity, clock }),
       ...(listen.isHeld && { isHeld: listen.isHeld }),
       ...(listen.acceptLink && { acceptLink: listen.acceptLink }),
@@ -322,8 +326,10 @@ export function createHarness(
       },
       exits: { standbyFaults: () => [], hasJustReturned: () => false },
       detours() {
-        const { paths } = listen;
-        return new Map(paths && projections.views.services.list().map(({ id }) => [id, paths]));
+        const { paths, detours } = listen;
+        return (
+          detours?.() ?? new Map(paths && projections.views.services.list().map(({ id }) => [id, paths]))
+        );
       },
       isClone: () => false,
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),

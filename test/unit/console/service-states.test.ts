@@ -1,12 +1,11 @@
 import t from 'tap';
-import type { Observation, Service } from '../../../src/console/answers.ts';
 import { summaryOf } from '../../../src/console/service-states.ts';
 
-/** The map's label for a pair of sites with one service for each observation. */
-function labelOf(...all: Pick<Observation, 'state' | 'traffic'>[]): string {
-  const rows = all.map((one, index) => ({ id: `svc_${index}`, reason: null, bits_per_second: null, ...one }));
-  const services = rows.map(({ id }) => ({ id }) as Service);
-  const { inState, word } = summaryOf(services, new Map(rows.map((row) => [row.id, row])));
+/** The map's label for a pair of sites with these services. */
+function labelOf(...all: { state: string; traffic?: string }[]): string {
+  const { inState, word } = summaryOf(
+    all.map((one) => ({ ...one, verdict: { status: 'unknown', faults: [] } })),
+  );
   return `${inState} ${word}`;
 }
 

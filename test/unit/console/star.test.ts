@@ -12,7 +12,7 @@ t.test('every site is in view, and none covers another', async (t) => {
     [826, 400, 200],
     [1_466, 740, 500],
   ])
-    for (const hubs of [1, 2]) {
+    for (const hubs of [0, 1, 2]) {
       const counts = [...Array(64).keys(), 100, most - hubs];
       const faulty = counts.filter((count) => {
         const star = starOf(hubs, count, { width, height });
