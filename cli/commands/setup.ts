@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Peer } from '../answers.ts';
+import { servicesAround } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import { patiently } from '../compose/patience.ts';
@@ -254,14 +255,13 @@ export const setup: Run = async (outer, input) => {
     only && another === undefined
       ? await writeFirstBackup(work, only.id, issued, world.rootDirectory)
       : undefined;
-  const services = () => client.list('/v1/services', 'services');
   const networksOf = async (peerId?: string) => (await askNetworks(client, peerId)) ?? [];
   const isDead = (peer: Peer) => kept.some(({ old, isLikely }) => isLikely && old.id === peer.id);
   const around = {
     peers: peers.filter((peer) => !isDead(peer)),
     member,
     networksOf,
-    services: await services(),
+    services: await servicesAround(client, peers.find(({ is_local }) => is_local)?.id),
   };
   // The services of a predecessor come with its replacement, so a new one would be a duplicate.
   const awaitsReplacement = kept.some(
@@ -301,7 +301,7 @@ export const setup: Run = async (outer, input) => {
   const yaml =
     output.format === 'table'
       ? ''
-      : clusterYaml(peers, await services(), licensePath, await client.get('/v1/sites'));
+      : clusterYaml(peers, await client.list('/v1/services', 'services'), licensePath, await client.get('/v1/sites'));
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;
 };

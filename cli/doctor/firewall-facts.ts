@@ -2,6 +2,7 @@ import { isIP } from 'node:net';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import type { Facts } from '../../src/health/facts.ts';
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { servicesAround } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
 import { toFailure } from '../failure.ts';
@@ -23,7 +24,7 @@ export async function askConfiguration(client: Client): ReturnType<NonNullable<O
   const peers = await client.list('/v1/peers', 'peers');
   const self = peers.find(({ is_local }) => is_local);
   const addresses = ipAddresses(peers);
-  const routes = (await client.list('/v1/services', 'services')).flatMap((service) => {
+  const routes = (await servicesAround(client, self?.id)).flatMap((service) => {
     const side = service.source_peer_id === self?.id ? ('entry' as const) : ('exit' as const);
     if (side === 'exit' && !namedExits(service).some((exit) => exit === self?.id)) return [];
     const listed = (side === 'entry' ? service.routes.filter(isNarrowed) : service.routes).flatMap(

@@ -110,9 +110,7 @@ export async function routeNotes(
     );
     const wide = routes.find(takesAllIpv4);
     if (wide === undefined) return notes;
-    const own = (await client.list('/v1/services', 'services')).filter(
-      (one) => one.source_peer_id === entry.id,
-    );
+    const own = await client.list('/v1/services', 'services', { source_peer_id: entry.id });
     const add = `arctic routes add --service ${shellWord(service.name)} --priority ${wide.priority}`;
     const remedy = `run '${add} ${wide.source_cidr === null ? '--dest-cidr ::/0' : '--source-cidr IPV6_NETWORK'}'`;
     return [...notes, ...ipv6Notes(service.name, own, remedy)];
