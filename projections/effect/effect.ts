@@ -17,6 +17,7 @@ import {
   type FateChange,
   type Named,
 } from '../../src/vocabulary/effect.ts';
+import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
 import { MOST_HUBS } from '../../src/vocabulary/net/hubs.ts';
 import type { RuleBox } from '../access/boxes.ts';
 import { shares } from '../access/entry.ts';
@@ -231,6 +232,13 @@ class Search {
     return delivered.concat(exit === undefined ? onward : yield* this.#follow(side, exit, start, onward));
   }
 
+  /** The flows end at a gateway whose site has just got their destination, so they go to its LAN. */
+  #isTaken(id: string, { box }: Region): boolean {
+    const owns = (side: Side) =>
+      this.#servicesAt(id, side)[0]?.declared.own.some((cidr) => box.dest.startsWith(bitsOf(cidr)));
+    return owns(1) === true && !owns(0);
+  }
+
   #note(
     entry: string,
     region: Region,
@@ -238,7 +246,9 @@ class Search {
     [before, after]: Pair<Fate>,
     isToSite: boolean,
   ): void {
-    const kind = kindOf(before, after);
+    let kind = kindOf(before, after);
+    const exit = after.hops.at(-1)?.exits[0]?.id;
+    if (kind === 'unencrypted' && this.#isTaken(exit ?? entry, region)) kind = exit ? 'moved' : undefined;
     if (kind === undefined) return;
     this.#observe?.({ kind, region, rules });
     this.tally.note(kind, entry, [before, after], isToSite);

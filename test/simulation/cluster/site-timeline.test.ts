@@ -20,6 +20,13 @@ t.test('the timeline tells what each command did to the sites', (t) =>
     const connected = time();
     await change(
       'sites update rome --add-networks 10.91.30.0/24 --reason CHG-101_a_voice_VLAN_for_the_phones_on_the_second_floor',
+    );
+    for (const site of ['london', 'hq']) {
+      const { stdout } = await run('hq', `sites update ${site} --take-networks 10.91.30.0/24 --dry-run`);
+      t.match(stdout, 'Effect on traffic');
+      t.notMatch(stdout, /NOT encrypted|-> bypassed/, `${site} would take it, and nothing is bypassed`);
+    }
+    await change(
       'sites update london --take-networks 10.91.30.0/24 --add-local-networks 10.91.99.0/24 --yes',
     );
     t.notMatch(
