@@ -191,7 +191,8 @@ def verify_bundle(data, key):
     copies = {copy['peer_id']: copy['file'] for copy in index.get('copies', [])}
     named = {member['file'] for member in members.values()} - {None} | set(copies.values())
     second = {'report.html', 'report.json', 'periods.csv'}
-    added = {'arctic-bundle/1': set(), 'arctic-bundle/2': second, 'arctic-bundle/3': second | {'availability.csv'}}[index['format']]
+    third = second | {'availability.csv'}
+    added = {'arctic-bundle/1': set(), 'arctic-bundle/2': second, 'arctic-bundle/3': third, 'arctic-bundle/4': third}[index['format']]
     require(set(files) == named | added | {'bundle.json', 'report.csv', 'routes.csv'}, 'the files differ from bundle.json')
     if added:
         check_totals(files)
