@@ -1,6 +1,5 @@
 /** Asks other members a question through the agent at hand, which forwards it. */
 import { EXIT, FORWARDING_POINTER } from '../../src/vocabulary/errors.ts';
-import type { Answer } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import { Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
@@ -83,25 +82,6 @@ export const membersAmong = (
       return member;
     })
     .sort((a, b) => Number(b.is_local) - Number(a.is_local));
-
-type Peers = Answer<'GET /v1/cluster/status'>['peers'];
-
-/** For a command that asks all members unbidden, so it waits for none that is known to be unreachable. */
-export async function askCluster<T>(
-  client: Client,
-  peers: Peers,
-  ask: (client: Client, member: Member) => Promise<T>,
-  requestMs: number | undefined,
-): Promise<readonly Reply<T>[]> {
-  const isLost = ({ state, reached_by }: Peers[number]) => state === 'unreachable' && !reached_by;
-  return [
-    ...(await askMembers(client, membersAmong(peers.filter((one) => !isLost(one))), ask, requestMs)),
-    ...peers.filter(isLost).map(({ id, name, reason }) => {
-      const error = `not reachable${reason === null ? '' : `: ${reason}`}`;
-      return { peer_id: id, name, is_local: false, answer: null, error };
-    }),
-  ];
-}
 
 /** `lacking`: the part of the answer that only these members have. */
 export function noteSilent(

@@ -191,7 +191,8 @@ function metrics(): string {
   return page(
     '# Metrics',
     'The agent serves these at `/metrics` of its API, in addition to the usual `process_*` and `nodejs_*` families. A scrape needs a token, except from\n' +
-      'loopback. [Monitor](monitoring.md#prometheus-and-grafana) has the scrape configuration, the dashboard and the alerts.',
+      'loopback. [Monitor](monitoring.md#prometheus-and-grafana) has the scrape configuration, the dashboard and the alerts.\n' +
+      'For a gateway that the agent has not heard since its start, it leaves out the counters and histograms that are zero.',
     table(
       ['Metric', 'Type', 'Labels', 'Meaning'],
       registeredMetrics().map(({ name, type, labelNames, help }) => [

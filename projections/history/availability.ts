@@ -1,7 +1,5 @@
 /** The availability of a site, from the outages and the records of its gateways. Pure. */
-import { isAgentEnd, problemOf } from '../../src/vocabulary/problems.ts';
 import type { RosterSite } from '../verdict/roster.ts';
-import type { ClusterIncident } from '../verdict/story.ts';
 import { lengthOf, overlapOf, type Stretch, stretchOf, within, without } from './stretches.ts';
 
 /** The worst first. `possibly_down`: the time belongs to an outage, but nothing proves that the host was silent then. */
@@ -16,27 +14,6 @@ export interface HostState extends Stretch {
 
 /** Milliseconds in each state, and the number of outages. */
 export type Availability = Readonly<Record<State | 'outages', number>>;
-
-type Outage = Pick<ClusterIncident, 'cause' | 'site_ids' | 'from' | 'until' | 'began_by' | 'consequences'>;
-
-/** Empty for an incident that is no outage. */
-export function statesIn(outage: Outage): readonly (HostState & { readonly peer_id: string })[] {
-  const { cause, site_ids, began_by, consequences } = outage;
-  const { fault, downtime, loses } = problemOf(cause);
-  if (fault !== 'outage') return [];
-  const { from, until } = stretchOf(outage);
-  const isSilent =
-    isAgentEnd(cause) || [outage, ...consequences].some((one) => one.cause === 'peer-unreachable');
-  if (!isSilent && downtime) return site_ids.map((peer_id) => ({ peer_id, state: 'unknown', from, until }));
-  if (!isSilent && loses !== 'exits') return [];
-  // An outage of two hosts is one of the link between them, and either may be at fault.
-  const certain =
-    isSilent && site_ids.length === 1 ? Math.min(until, began_by ? Date.parse(began_by) : from) : until;
-  return site_ids.flatMap((peer_id) => [
-    { peer_id, state: 'possibly_down', from, until: certain },
-    { peer_id, state: 'down', from: certain, until },
-  ]);
-}
 
 /**
  * A gateway is in the worst of its states, and a site in the best state of its gateways. A site without a gateway is down.

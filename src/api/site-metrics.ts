@@ -54,6 +54,23 @@ function findingsOfLostSites(context: ApiContext) {
   );
 }
 
+/** The gateways that this agent has never heard, and their connections that have had no client. A hub may have hundreds that are off. */
+export function unheardGateways({ views, identity, peerSide, traffic }: ApiContext): ReadonlySet<string> {
+  const gateways = new Set<string>(
+    views
+      .sites()
+      .all.flatMap((site) =>
+        site.gateways.filter((id) => id !== identity.peerId && peerSide.observed(id).last_seen_at === null),
+      ),
+  );
+  const { services } = traffic.stats();
+  const connections = connectionsIn(views).flatMap(({ service: { id, source_peer_id, target_peer_id } }) => {
+    const isUsed = services[id]?.entry.connections || services[id]?.exit.connections;
+    return !isUsed && (gateways.has(source_peer_id) || gateways.has(target_peer_id)) ? id : [];
+  });
+  return new Set([...gateways, ...connections]);
+}
+
 type Sample = readonly [labels: Record<string, string>, value: number];
 
 export function registerSiteMetrics(context: ApiContext): void {

@@ -85,7 +85,7 @@ export interface Gossip {
 }
 
 /** A service that enters at a host: its ID, its round trip in ms, and its payload in bits a second. */
-export type Rate = [service: string, rttMs: number, bitsPerSecond: number];
+export type Rate = [service: string, rttMs: number | null, bitsPerSecond: number];
 
 export interface OwnReport {
   /** The version of the report. Undefined while this host is in no cluster. */

@@ -133,7 +133,7 @@ const StandbyResult = Type.Tuple([
 const ReportVersion = Type.String({ maxLength: 16 });
 const Rate = Type.Tuple([
   Type.String({ maxLength: 40 }),
-  Type.Number({ minimum: 0, maximum: 1e6 }),
+  Type.Union([Type.Number({ minimum: 0, maximum: 1e6 }), Type.Null()]),
   Type.Number({ minimum: 0, maximum: 1e13 }),
 ]);
 export const MAX_RATES = 2_000;

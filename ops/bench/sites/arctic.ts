@@ -6,14 +6,19 @@ export const LIMIT_MS = 300_000;
 
 export function operatorOf(lab: Lab) {
   /** Gives the command's output, and throws if it fails. */
-  async function arctic({ host, dataDir, configDir }: LabAgent, line: string): Promise<string> {
+  async function arctic(
+    { host, dataDir, configDir }: LabAgent,
+    line: string,
+    mayFail = false,
+  ): Promise<string> {
     const env = { ...operatorEnvironment(host), DATA_DIR: dataDir, CONFIG_DIR: configDir };
     const options = { env, timeout: LIMIT_MS, check: false };
     const { code, stdout, stderr } = await onceSettled(
       () => lab.cli(host.name, line.split(' '), options),
       (result) => result.stderr,
     );
-    if (code !== 0) throw new Error(`${host.name}: arctic ${line}: exit code ${code}\n${stdout}${stderr}`);
+    if (code !== 0 && !mayFail)
+      throw new Error(`${host.name}: arctic ${line}: exit code ${code}\n${stdout}${stderr}`);
     return stdout;
   }
   async function join(hub: LabAgent, agent: LabAgent): Promise<LabAgent> {

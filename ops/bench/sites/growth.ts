@@ -61,6 +61,25 @@ export async function measureGrowth({ real, sizes, idleSeconds, ...options }: Gr
     return agent as LabAgent | undefined;
   }
 
+  /** The questions about the present. The hub's CPU time does not depend on the other load of the machine. */
+  async function measureQuestions(branches: number): Promise<void> {
+    for (const line of ['status', 'doctor']) {
+      const [cpu, begun] = [cpuSeconds(hub.agent()), performance.now()];
+      const stdout = await hub.ask(line);
+      report(branches, {
+        [`${line}, s`]: (performance.now() - begun) / 1_000,
+        [`${line}, s of the hub's CPU`]: cpuSeconds(hub.agent()) - cpu,
+        [`${line}, lines`]: stdout.split('\n').length - 1,
+      });
+    }
+    const cpu = cpuSeconds(hub.agent());
+    const { text } = await hub.agent().request('GET', '/metrics');
+    report(branches, {
+      'metrics, MB': text.length / 1e6,
+      "metrics, s of the hub's CPU": cpuSeconds(hub.agent()) - cpu,
+    });
+  }
+
   try {
     for (const name of names.slice(0, real)) {
       await (lines.length === 1 ? measureJoin(2, name) : hub.join(name));
@@ -78,6 +97,7 @@ export async function measureGrowth({ real, sizes, idleSeconds, ...options }: Gr
       // The first change waits until the hub has tried its peers.
       await hub.cpuOf('first-change', setNetworks(0));
       const idle = await measureIdle(size);
+      await measureQuestions(size);
       const networks: number[] = [];
       for (let at = 1; at <= CHANGES; at += 1)
         networks.push(await hub.cpuOf(`network-${size}`, setNetworks(at), idle));

@@ -98,6 +98,8 @@ export async function openHub(branches: readonly string[], { standby, profile }:
       }
     },
     run: (line: string) => operator.arctic(hub, line),
+    /** The same, whatever its exit code. */
+    ask: (line: string) => operator.arctic(hub, line, true),
     join: async (name: string) => operator.join(hub, await start(name)),
     /** Adds branches that are switched off while the hub is stopped. Gives the CPU time of its start. */
     async grow(count: number, name: string): Promise<number> {

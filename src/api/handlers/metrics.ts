@@ -21,7 +21,7 @@ import { baseUrl } from '../http/proxy.ts';
 import { peerResource } from '../resources.ts';
 import { PeerParams } from '../schemas/peers.ts';
 import { registerSilentSiteMetrics } from '../silent-sites.ts';
-import { registerSiteMetrics } from '../site-metrics.ts';
+import { registerSiteMetrics, unheardGateways } from '../site-metrics.ts';
 import { servicesNow } from '../verdicts.ts';
 
 const FAULTS = OUTCOMES.filter((outcome) => isDrift({ outcome }));
@@ -259,7 +259,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
 
   async function scrape(_request: FastifyRequest, reply: FastifyReply) {
-    const lines = exposition(await registry.getMetricsAsJSON());
+    const lines = exposition(await registry.getMetricsAsJSON(), unheardGateways(context));
     const body = await inSlices(largeBody(lines), clientGone(reply));
     return reply.type(registry.contentType).send(body);
   }

@@ -16,14 +16,20 @@ export function sampleLine(name: string, labels: Readonly<Record<string, unknown
   return `${name}${text && `{${text}}`} ${numberText(value)}\n`;
 }
 
-export function* exposition(families: Awaited<ReturnType<Registry['getMetricsAsJSON']>>): Generator<string> {
+/** @param unused the IDs of the peers and services whose counters and histograms are left out while they are zero */
+export function* exposition(
+  families: Awaited<ReturnType<Registry['getMetricsAsJSON']>>,
+  unused: ReadonlySet<unknown> = new Set(),
+): Generator<string> {
   for (const [at, { name, help, type, values }] of families.entries()) {
     yield `${at === 0 ? '' : '\n'}# HELP ${name} ${escaped(help)}\n# TYPE ${name} ${type}\n`;
+    const isGauge = String(type) === 'gauge';
     for (const sample of values)
-      yield sampleLine(
-        String(('metricName' in sample && sample.metricName) || name),
-        sample.labels,
-        sample.value,
-      );
+      if (isGauge || sample.value !== 0 || !unused.has(sample.labels['service'] ?? sample.labels['peer']))
+        yield sampleLine(
+          String(('metricName' in sample && sample.metricName) || name),
+          sample.labels,
+          sample.value,
+        );
   }
 }

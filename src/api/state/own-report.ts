@@ -100,10 +100,11 @@ export function* passedFaults(
 export function ratesOf({ views, identity, traffic, measurements }: ApiContext): Rate[] {
   const throughput = measurements.throughput();
   return views.services.list().flatMap(({ id, source_peer_id }): Rate[] => {
-    const rtt = source_peer_id === identity.peerId ? traffic.carriage(id)?.roundTripMs : undefined;
+    if (source_peer_id !== identity.peerId) return [];
+    const rtt = traffic.carriage(id)?.roundTripMs ?? null;
     const { download, upload } = throughput.get(id) ?? {};
-    const bits = 1e6 * ((download?.mbps ?? 0) + (upload?.mbps ?? 0));
-    return rtt == null ? [] : [[id, Math.round(rtt * 10) / 10, Math.round(bits)]];
+    const bits = Math.round(1e6 * ((download?.mbps ?? 0) + (upload?.mbps ?? 0)));
+    return rtt === null && bits === 0 ? [] : [[id, rtt && Math.round(rtt * 10) / 10, bits]];
   });
 }
 
@@ -165,7 +166,8 @@ export function createReporter(context: ApiContext): Reporter {
         .slice(0, MAX_SENT.rates)
         .map((rate) => {
           const old = announcedRates.get(rate[0]);
-          const stays = old && rate[2] === 0 && old.rate[2] === 0 && at - old.at < IDLE_RTT_MS;
+          const stays =
+            old && rate[2] === 0 && old.rate[2] === 0 && old.rate[1] !== null && at - old.at < IDLE_RTT_MS;
           return [rate[0], stays ? old : { rate, at }];
         }),
     );

@@ -80,7 +80,7 @@ t.test('4 sites', async (t) => {
   const part = (name: string, rows = 'li') => texts(`[aria-label="${name}"] ${rows}`);
   await page.getByText('rule 1').waitFor();
   t.match(await part('Networks'), { length: 1, 0: '10.3.0.0/24' });
-  t.match(await part('Gateways'), { length: 1, 0: /^oslo.*down.*connection timeout$/ });
+  t.match(await part('Gateways'), { length: 1, 0: /^oslo.*down.*\(connection timeout\)$/ });
   t.strictSame(await part('Links', 'tbody tr'), ['hq hubdown', 'paris directdown', 'dr standby hubdown']);
   t.strictSame(await part('Access rules'), ['deny oslo → hq (TCP 22)rule 1: <b>tills']);
 

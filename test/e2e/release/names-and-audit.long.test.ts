@@ -61,6 +61,6 @@ for (const release of releasesToTest())
       'a bundle has the history of a member that runs the release',
     );
 
-    const { stdout } = await lab.cli('exit', ['status', '--url', released.agent.url, '--token', token]);
-    t.match(stdout, /web: exit -> entry.*network-team/s);
+    const argv = ['status', '--url', released.agent.url, '--token', token];
+    t.match((await lab.cli('exit', argv, { check: false })).stderr, 'the agent runs Arctic 1.x');
   });

@@ -1,6 +1,7 @@
 import { Gauge, Histogram, Registry } from 'prom-client';
 import t from 'tap';
 import { exposition } from '../../../src/api/http/exposition.ts';
+import { registerFigures } from '../../../src/engines/metric-family.ts';
 import type { FlowCounters, FlowDetail, TproxyStats } from '../../../src/engines/tproxy/contract.ts';
 import { OPEN_BOUNDS } from '../../../src/engines/tproxy/contract.ts';
 import { registerTproxyMetrics } from '../../../src/engines/tproxy/metrics.ts';
@@ -102,4 +103,16 @@ t.test('open latency is a histogram as Prometheus reads one', async (t) => {
   t.equal(entry[OPEN_BOUNDS.length], `${bucket('+Inf')} 7`);
   t.match(entry[OPEN_BOUNDS.length + 1], /_sum\{.*\} 30\.25$/);
   t.match(entry[OPEN_BOUNDS.length + 2], /_count\{.*\} 7$/);
+});
+
+t.test('a peer that is off has only its gauges, and the counters that have grown', async (t) => {
+  const registry = new Registry();
+  for (const [name, value] of Object.entries({ up: 0, sent_total: 0, dropped_total: 3 }))
+    registerFigures(registry, {
+      ...{ name, help: 'x', labelNames: ['peer'] },
+      read: (give) => ['on', 'off'].map((peer) => give({ peer }, value)),
+    });
+  const text = [...exposition(await registry.getMetricsAsJSON(), new Set(['off']))].join('');
+  t.strictSame(text.match(/^\w+(?=\{peer="off")/gm), ['up', 'dropped_total']);
+  t.equal(text.match(/peer="on"/g).length, 3);
 });
