@@ -38,7 +38,9 @@ export function measureProcess(register: Registry, clock: Pick<Clock, 'monotonic
   const nextBeat = (): number => (Math.round(clock.monotonic() / SAMPLE_MS) + 1) * SAMPLE_MS;
   let dueAt = nextBeat();
   const samples = recurring(clock, SAMPLE_MS, () => {
-    delaysNs.record(Math.max(1, Math.round((clock.monotonic() - dueAt) * 1e6)));
+    // The histogram throws above 104 days, and a machine can be paused for longer.
+    const delayNs = Math.min(Math.round((clock.monotonic() - dueAt) * 1e6), Number.MAX_SAFE_INTEGER);
+    delaysNs.record(Math.max(1, delayNs));
     dueAt = nextBeat();
   });
   samples.start();

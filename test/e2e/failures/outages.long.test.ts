@@ -154,7 +154,7 @@ t.test(
 
     // A second service with `direct` makes the entry bypass the tunnel that both share.
     const { target_peer_id } = JSON.parse(await call('PUT', path, { on_failure: 'reject' }));
-    await call('POST', '/v1/services', { name: 'other', target_peer_id });
+    await call('POST', '/v1/services', { name: 'other', target_peer_id, on_failure: 'direct' });
     const { nothingLeaked } = await watchLine(t, lab);
     await block('exit');
     await gives('EPERM', 'udp', undefined, 'entry');

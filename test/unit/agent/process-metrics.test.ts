@@ -28,4 +28,6 @@ t.test('the delay of the event loop keeps its metrics, and comes from the shared
   t.same(await scrape(), [0, 300]);
   clock.advance(5_000);
   t.same(await scrape(), [0, 0], 'each scrape covers the time since the last');
+  stallMs = 140 * 86_400_000;
+  t.doesNotThrow(() => clock.advance(stallMs + 2_000), 'a pause of months does not end the agent');
 });
