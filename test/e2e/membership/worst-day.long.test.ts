@@ -173,8 +173,14 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
     const [all, report] = [join(host.directory, 'all.jsonl'), join(host.directory, 'report.csv')];
     t.match(await atHq('audit', 'export', '--annotate', '--file', report), { code: 0 });
     t.match(await atHq('audit', 'export', '--file', all), { code: 0 });
-    t.match(await run('audit', 'verify', all), { code: 0 });
-    t.match(await run('audit', 'verify', report, '--against', all), { code: 0 });
+    // The snapshot has also cost local events. An export says so if a branch had countersigned them by then.
+    for (const files of [[all], [report, '--against', all]]) {
+      const { faults, sealed } = JSON.parse((await run('audit', 'verify', ...files, '--json')).stdout);
+      t.same(
+        [sealed, faults.filter(({ what }) => !/exit lost .* return to a snapshot/.test(what))],
+        [true, []],
+      );
+    }
     const rowsOf = (file: string, text: string) =>
       readFileSync(file, 'utf8')
         .split('\n')
@@ -205,12 +211,18 @@ t.test('the head office of a star', { timeout: 900_000 }, async (t) => {
       (peer: { name: string; role: string }) => `${peer.name} ${peer.role}`,
     );
     t.same(roles.sort(), ['entry limited', 'exit full', 'shop limited']);
-    await until(`${one.agent.host.name} is well`, async () => {
+    const isWell = async () => {
       const { conditions } = await get(one, '/v1/cluster/status');
-      return !conditions.some(({ code }: { code: string }) =>
-        /fork|rewrote|refused|stalled|guard/.test(code),
+      const ill = conditions
+        .filter(({ code }) => /fork|rewrote|refused|stalled|guard/.test(code))
+        // 1.11 refuses one event of the bootstrap of a limited member of 2.0.
+        .filter(({ text }) => one !== entry || !/shop signed 1 event .*peer\.forward_rules_set/.test(text));
+      return (
+        ill.length === 0 ||
+        Promise.reject(new Error(ill.map(({ code, text }) => `${code}: ${text}`).join('; ')))
       );
-    });
+    };
+    await eventually(`${one.agent.host.name} is well`, isWell, 90_000);
   }
   for (const index of [1, 2]) t.match(await operator(cluster, index)('log', 'verify', '--full'), { code: 0 });
 });
