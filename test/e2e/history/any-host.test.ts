@@ -96,7 +96,14 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
   agents.sydney.kill();
   await agents.sydney.stop();
   await start('sydney');
-  const { periods } = (await paris('history web')).json;
+  const periods = await eventually(
+    'the copy at paris has the crash',
+    async () => {
+      const { periods } = (await paris('history web')).json;
+      return periods.some(({ cause }) => cause === 'agent_crashed') && periods;
+    },
+    90_000,
+  );
   for (const [traffic, cause] of [
     ['direct', 'exit_down'],
     ['unknown', 'agent_crashed'],
@@ -119,7 +126,11 @@ t.test('any host answers for the cluster', { timeout: 300_000 }, async (t) => {
       { status: { firewall: { state: 'applied' } }, entry: { name: 'sydney', state: null, error: /\w/ } },
     ],
   });
-  t.match(history, { code: 0, json: { entries: [{ name: 'sydney', error: /\w/ }] } });
+  t.has(
+    history,
+    { code: 0, json: { entries: [{ name: 'sydney', error: null }] } },
+    'the past comes from the copy',
+  );
   t.match(drift, {
     code: 4,
     json: { drift: false, complete: false, members: [{ error: null }, { answer: null }, { answer: null }] },
