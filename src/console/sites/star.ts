@@ -107,9 +107,17 @@ export function pathBetween(from: Box, to: Box, { hubs, branches, width, height 
       const isInside = x > 0 && x < width && y > 0 && y < height;
       return isInside && !others.some((card) => overlap(card, { x, y, width: 8, height: 8 }));
     });
+  const hasRoomForLabel = (control: Point): boolean =>
+    ![...hubs, ...branches].some((card) => overlap(card, { ...pointAt(control, 0.5), ...BUBBLE }));
   // Among many dots, a straight line behind a hub is easier to follow than a crowd of curves.
   const isStraight = isSpoke && branches[0]?.size === 'dot';
-  const control = (isStraight ? undefined : controls.find(isFree)) ?? controls[0] ?? from;
+  const control =
+    (isStraight
+      ? undefined
+      : (controls.find((one) => isService && isFree(one) && hasRoomForLabel(one)) ??
+        controls.find(isFree))) ??
+    controls[0] ??
+    from;
   return {
     path: `M${from.x} ${from.y}Q${control.x} ${control.y} ${to.x} ${to.y}`,
     /** For a label, the best first. */

@@ -56,7 +56,8 @@ export async function openBrowser(
   const browser = await BROWSERS[name]();
   const context = await browser.newContext({
     viewport: { width: 1280, height: 820 },
-    reducedMotion: 'reduce',
+    // Firefox ESR cannot emulate media features.
+    ...(name === 'firefox' && { colorScheme: null, contrast: null, forcedColors: null, reducedMotion: null }),
   });
   const page = await context.newPage();
   page.setDefaultTimeout(LIMIT_MS);
