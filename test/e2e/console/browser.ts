@@ -1,6 +1,6 @@
-/** A headless browser at the console of a lab's agent. */
+/** A headless Chromium at the console of a lab's agent. */
 
-import { chromium, firefox } from 'playwright-core';
+import { chromium } from 'playwright-core';
 import { publishConsole } from '../../../ops/lab/console-address.ts';
 import { type LabAgent, until } from '../../../ops/lab/lab.ts';
 import { programPath, requirePrograms } from '../../../ops/lab/packages.ts';
@@ -24,40 +24,21 @@ export async function openConsole(agent: LabAgent) {
   return openBrowser(await publishConsole(agent));
 }
 
-/** No name resolves, so neither the browser nor the page reaches anything but the lab. */
-const BROWSERS = {
-  chromium() {
-    requirePrograms({ chromium: 'chromium' });
-    return chromium.launch({
-      executablePath: programPath('chromium') ?? 'chromium',
-      args: [
-        '--disable-gpu',
-        '--disable-quic',
-        '--no-proxy-server',
-        '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
-      ],
-    });
-  },
-  /** The distribution's own build, driven over WebDriver BiDi. */
-  firefox() {
-    requirePrograms({ 'firefox-esr': 'firefox-esr' });
-    return firefox.launch({
-      channel: 'moz-firefox',
-      executablePath: programPath('firefox-esr') ?? 'firefox-esr',
-      firefoxUserPrefs: { 'network.dns.disabled': true, 'network.proxy.type': 0 },
-    });
-  },
-};
-
-export async function openBrowser(
-  address: { readonly url: string; close(): void },
-  name: keyof typeof BROWSERS = 'chromium',
-) {
-  const browser = await BROWSERS[name]();
+export async function openBrowser(address: { readonly url: string; close(): void }) {
+  requirePrograms({ chromium: 'chromium' });
+  const browser = await chromium.launch({
+    executablePath: programPath('chromium') ?? 'chromium',
+    // No name resolves, so neither the browser nor the page reaches anything but the lab.
+    args: [
+      '--disable-gpu',
+      '--disable-quic',
+      '--no-proxy-server',
+      '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  });
   const context = await browser.newContext({
     viewport: { width: 1280, height: 820 },
-    // Firefox ESR cannot emulate media features.
-    ...(name === 'firefox' && { colorScheme: null, contrast: null, forcedColors: null, reducedMotion: null }),
+    reducedMotion: 'reduce',
   });
   const page = await context.newPage();
   page.setDefaultTimeout(LIMIT_MS);
