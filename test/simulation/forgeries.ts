@@ -156,6 +156,7 @@ export async function readForgeries(t: Test, seed: number, count: number): Promi
   const queries: Readonly<Record<string, string>> = {
     '/v1/which': 'address=10.1.0.7',
     '/v1/history': 'of=web',
+    '/v1/history/flow': 'address=10.1.0.7',
     '/v1/history/record': 'since=1h&until=now',
     '/v1/names': 'name=web',
     '/v1/problems': 'at=now',
