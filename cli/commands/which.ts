@@ -36,9 +36,13 @@ const REASONS = {
 } as const;
 
 /** The present result, unless the verdict of the entry's service says it better. */
-function settledText({ host, now: { flow }, service }: Which): string | undefined {
+function settledText({ host, now: { flow }, service, verdict }: Which): string | undefined {
   if (flow === undefined || service === null) return undefined;
-  if (flow.outcome === 'denied' || (flow.outcome === 'down' && flow.entry !== host)) return flow.text;
+  if (
+    flow.outcome === 'denied' ||
+    (flow.outcome === 'down' && (flow.entry !== host || verdict.traffic === 'carried'))
+  )
+    return flow.text;
   return flow.entry === host ? undefined : `${flow.text}. Only ${flow.entry} knows the state of its path`;
 }
 
@@ -68,7 +72,7 @@ function describe(
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
-      : `${condition}${verdictLine(throughHubs(withoutLocal(service.verdict), service.id, hubs.now), service)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      : `${condition}${verdictLine(throughHubs(withoutLocal(service.verdict), service.id, hubs.now), service, protocol)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   const { text } = verdict;
   const passed = hubs.past.transits.map(
     ({ hub, onward_service }) => `, through the hub ${hub} (service ${onward_service})`,
@@ -147,13 +151,13 @@ function describeSites(
   );
   const way = isDown
     ? `${FATES[verdict.faults[0]?.traffic ?? 'refused']}: site ${far.name} cannot be reached`
-    : verdictLine(verdict, service);
+    : verdictLine(verdict, service, protocol);
   const settled = settledText(answer);
   const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`}`;
   const heading = (text: string) => entry(text, columns, '');
   return [
     heading(
-      `${traffic}: site ${siteOf(service.source_peer_id)?.name ?? host} to site ${far.name} (${cidr})${settled || isDown ? '' : path}`,
+      `${traffic}: ${now.flow?.from_site === null && settled ? '' : `site ${siteOf(service.source_peer_id)?.name ?? host} `}to site ${far.name} (${cidr})${settled || isDown ? '' : path}`,
     ),
     ...decisionLines(now.access, columns),
     heading(`Now: ${settled ?? `${from === null ? '' : `if its packets reach ${host}, `}${way}`}`),

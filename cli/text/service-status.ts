@@ -31,9 +31,13 @@ export function overallStatus(status: readonly ReconcilerStatus[]): string {
 export function verdictLine(
   verdict: Verdict,
   { carried_by, transport_type }: Pick<BriefService, 'carried_by' | 'transport_type'>,
+  protocol = 'tcp',
 ): string {
   const delay = carried_by?.round_trip_ms == null ? '' : `, round trip ${carried_by.round_trip_ms} ms`;
-  return verdictText(verdict, `encrypted over ${carried_by?.transport ?? transport_type}${delay}`);
+  return verdictText(
+    verdict,
+    `encrypted ${protocol === 'tcp' ? `over ${carried_by?.transport ?? transport_type}` : 'in the tunnel'}${delay}`,
+  );
 }
 
 export const paintStatus = (state: string, style: Style): string => {

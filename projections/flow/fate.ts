@@ -40,15 +40,23 @@ export function blockedText({ cidr, site }: { readonly cidr: string; readonly si
   return `rejected, unless this host has a specific route: ${cidr} ${why}, and is blocked until 'arctic sites release'`;
 }
 
-function strangerText(views: Views, entry: PeerId, source: Cidr): string {
+/** @param isAttached the client is on a network of the entry. Any other unknown client may be at any site. */
+function strangerText(views: Views, entry: PeerId, source: Cidr, isAttached: boolean): string {
   const { name = entry, site_id } = views.peers.get(entry) ?? {};
   const site = views.sites().get(site_id);
   const [address] = source.split('/');
-  if (site?.local_networks?.some((cidr) => isWithin(source, cidr)))
+  if (site === undefined) return `${address} is in no client network of ${name}, and the exit refuses it`;
+  if (site.local_networks?.some((cidr) => isWithin(source, cidr)))
     return `${address} is in a local network of site ${site.name}, and the other sites refuse it`;
-  return site
-    ? `${address} is in no network of site ${site.name}, and the other sites refuse it. To add its network, run 'arctic sites update ${shellWord(site.name)} --add-networks CIDR'`
-    : `${address} is in no client network of ${name}, and the exit refuses it`;
+  return `${address} is in no site, and the sites refuse it. To add its network, run 'arctic sites update ${isAttached ? shellWord(site.name) : 'SITE'} --add-networks CIDR'`;
+}
+
+/** Undefined unless the destination is in a network that another site keeps local. */
+export function farLocalText(views: Views, entry: PeerId, { destination }: Question): string | undefined {
+  const site = siteAt(views, destination, true);
+  return site && !site.gateways.includes(entry) && siteAt(views, destination) === undefined
+    ? `the address is in a local network of site ${site.name}, so it follows the default route, NOT encrypted`
+    : undefined;
 }
 
 function unreachableText(views: Views, gateways: readonly PeerId[]): string {
@@ -75,7 +83,11 @@ export function* fateOf(
   if (winner === undefined)
     return blocked
       ? { outcome: 'denied', text: blockedText(blocked), needs: [] }
-      : { outcome: 'unrouted', text: 'not through Arctic', needs: [] };
+      : {
+          outcome: 'unrouted',
+          text: ['not through Arctic', farLocalText(views, entry, traffic) ?? []].flat().join('; '),
+          needs: [],
+        };
   const { service, route } = winner;
   const access = lookUpAccess(views, via ?? entry, traffic);
   if (access?.denied) return denied(access.rule ? denialText(access.rule) : 'denied by an access rule');
@@ -91,7 +103,15 @@ export function* fateOf(
       masqueraded.some((cidr) => isWithin(client, cidr)));
   if (service.keep_source && via === undefined && source !== undefined && !isHidden(source)) {
     const accepted = keptSourcesAt(views, exit).sources.get(entry) ?? [];
-    if (!accepted.some((cidr) => isWithin(source, cidr))) return denied(strangerText(views, entry, source));
+    if (!accepted.some((cidr) => isWithin(source, cidr)))
+      return denied(
+        strangerText(
+          views,
+          entry,
+          source,
+          networks.some(({ cidr }) => isWithin(source, cidr)),
+        ),
+      );
   }
 
   // Every exit of a connection carries the traffic on to the far site. Only the last one may be that site itself.
@@ -122,8 +142,12 @@ export const cutOff = (fate: FlowFate, why: string): FlowFate => ({
   text: fate.bypasses ? `${why}; bypassed, NOT encrypted` : why,
 });
 
-/** The fate while these gateways are down. */
-export function withOutages(fate: FlowFate, isDown: (gateway: PeerId) => boolean): FlowFate {
+/** The fate while these gateways are down. `isDown` may give the cause of a gateway that runs, and so bypasses nothing. */
+export function withOutages(fate: FlowFate, isDown: (gateway: PeerId) => boolean | string): FlowFate {
   const lost = fate.needs.find(({ gateways }) => gateways.every(isDown));
-  return lost ? cutOff(fate, lost.lacking) : fate;
+  if (lost === undefined) return fate;
+  const cause = lost.gateways.map(isDown).find((one) => one !== true);
+  return cause
+    ? cutOff({ ...fate, bypasses: false }, `${lost.lacking}: ${cause}`)
+    : cutOff(fate, lost.lacking);
 }

@@ -8,6 +8,7 @@ import {
   blockedText,
   type EntryFacts,
   type FlowFate,
+  farLocalText,
   fateOf,
   NO_FACTS,
   withOutages,
@@ -40,6 +41,7 @@ import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn } from '../http/moment.ts';
 import { serviceResource, shownOf } from '../resources.ts';
 import { strict } from '../schemas/fields.ts';
+import { blockedGateways } from '../state/blocked-gateways.ts';
 import { servicesNow } from '../verdicts.ts';
 import { chainOf } from './chain.ts';
 
@@ -176,7 +178,11 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
     : judged.fate;
   const isDown = (id: PeerId) =>
     id !== log.origin && agent !== undefined && shownOf(agent.peerSide.observed(id)).state === 'unreachable';
-  const fate = withOutages(configured, isDown);
+  // A hub that has lost its LAN still passes traffic on, so only the two ends count.
+  const ofEnds = [ends.entry_id, ...(siteAt(views, traffic.destination)?.gateways ?? [])];
+  const blocked =
+    agent && configured.outcome === 'allowed' ? await blockedGateways(agent, ofEnds) : undefined;
+  const fate = withOutages(configured, (id) => blocked?.get(id) ?? isDown(id));
   const taking =
     isHere && (await inSlices(serviceFor(views, log.origin, traffic, facts.networks, found), signal));
   const verdict =
@@ -193,7 +199,11 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
       flow: { ...ends, ...outcomeOf(fate, verdict) },
     },
     service: agent && winner ? brief(serviceResource(agent, winner.service)) : null,
-    local: local ? localText(local) : block ? fate.text : null,
+    local: local
+      ? localText(local)
+      : block
+        ? fate.text
+        : (!winner && farLocalText(views, ends.entry_id, traffic)) || null,
     ...(agent && isHere && fate.outcome !== 'denied'
       ? await inSlices(chainOf(agent, traffic, found, via), signal)
       : { onward: null, next: null }),

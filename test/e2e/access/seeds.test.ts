@@ -232,6 +232,24 @@ async function play(t: Test, seed: number): Promise<void> {
       );
     await call('PUT', `/v1/sites/${id}`, { networks, local_networks: [] });
     await applied(members);
+
+    const flow = flows.find((one) => isAllowed(one) && one.from.office === office);
+    const { destination: address, source: from, protocol, port } = flow;
+    const query = new URLSearchParams({ address, from, protocol, ...(protocol !== 'icmp' && { port }) });
+    const says = (outcome) =>
+      eventually(
+        `the hub says ${outcome}`,
+        async () => (await read(members[0], `/v1/which?${query}`)).now.flow.outcome === outcome,
+        60_000,
+      );
+    await lab.exec(office.name, [
+      'nft',
+      'table inet closed { chain all_ { type filter hook forward priority 0; policy drop; }; }',
+    ]);
+    await says('down');
+    t.notSame(await tell('probe', wordsOf([flow])), ['passed'], "a branch's closed firewall is an outage");
+    await lab.exec(office.name, ['nft', 'delete table inet closed']);
+    await says('allowed');
   }
 
   // A new tunnel holds back some first datagrams.

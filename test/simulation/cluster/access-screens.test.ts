@@ -20,6 +20,7 @@ const COMMANDS = [
   [0, 'access list'],
   [0, 'which 10.91.1.9 --peer rome --port 25 --at now'],
   [0, 'which 10.91.1.9 --from 10.91.2.130 --port 443 --since 1h'],
+  [0, 'which 10.91.2.9 --from 10.77.0.2 --protocol udp'],
   [0, 'history 10.91.1.9'],
   [0, 'history --site rome'],
   [0, 'access deny --from branches --to hq --ports 23'],
