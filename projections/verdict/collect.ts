@@ -68,8 +68,6 @@ export interface Source {
     query: RecordQuery,
     outline: Outline,
   ): Promise<ReadonlyMap<string, HostRecord | string>>;
-  /** The record of a silent or former member, from a full member's copy. Undefined without a copy. */
-  copied?(member: string, query: RecordQuery): Promise<HostRecord | undefined>;
 }
 
 export interface Collected extends Evidence, Omit<Outline, 'roster'> {
@@ -85,14 +83,7 @@ export async function collect(source: Source, query: Query, earliest = 0): Promi
     .filter((one) => one.id === peer_id || distance(one, range) === 0)
     .sort((a, b) => Number(b.id === peer_id) - Number(a.id === peer_id));
   const { network } = query;
-  const first = await source.records(members, { since, until, network }, outline);
-  async function withCopies(replies: typeof first, range: RecordQuery): Promise<typeof first> {
-    const all = new Map(replies);
-    for (const [id, reply] of replies)
-      if (typeof reply === 'string') all.set(id, (await source.copied?.(id, range)) ?? reply);
-    return all;
-  }
-  const records = await withCopies(first, { since, until, network });
+  const records = await source.records(members, { since, until, network }, outline);
   const evidence = { ...outline, ...evidenceOf(outline.roster, records, outline) };
 
   // An outage often begins with a part that is over by the start of the range.
@@ -112,9 +103,8 @@ export async function collect(source: Source, query: Query, earliest = 0): Promi
   if (Math.max(earliest, onset) >= Date.parse(since)) return evidence;
   const wider = { since: new Date(Math.max(earliest, onset)).toISOString(), until };
   const { roster } = await source.outline({ ...wider, limit: 0 });
-  const answering = members.filter(({ id }) => typeof first.get(id) === 'object');
+  const answering = members.filter(({ id }) => typeof records.get(id) === 'object');
   const again = await source.records(answering, { ...wider, network }, outline);
-  const whole = await withCopies(new Map([...first, ...again]), { ...wider, network });
-  const replies = new Map([...records, ...[...whole].filter(([, one]) => typeof one !== 'string')]);
+  const replies = new Map([...records, ...[...again].filter(([, one]) => typeof one !== 'string')]);
   return { ...outline, ...evidenceOf(roster, replies, outline) };
 }
