@@ -24,14 +24,23 @@ const timesOf = (all: readonly Claim[]) => joined(all.map(({ from, until }) => (
 /** A gateway counts by service, so the traffic through a hub belongs to the pair of the hub and the branch. */
 function byPair({ plaintext = [], times, collected, members }: Findings, terms: Terms, index: SiteIndex) {
   const records = new Map(members.map(({ peer_id, record }) => [peer_id, record]));
+  const { planOf, nameOf } = indexRoster(collected.roster);
+  const arriving = Map.groupBy(
+    collected.roster.services.flatMap(({ plans }) =>
+      plans.flatMap(({ entry, exits }) => exits.map((exit) => ({ entry, exit }))),
+    ),
+    ({ exit }): string => exit,
+  );
   /** The agent's rules were in place and it recorded their counts, so the bypass itself adds nothing. */
-  function isWatched({ peer_id, basis, cause, from }: Claim): boolean {
+  function isWatched({ service_id, peer_id, basis, cause, from }: Claim): boolean {
     const record = records.get(peer_id);
     if (basis !== 'state' || !WATCHED.includes(cause) || typeof record !== 'object') return false;
+    // A hub does not count the bypassed packets that came out of a third host's tunnel.
+    const [exit] = planOf(service_id, { from: isoTime(from) })?.exits ?? [];
+    if (arriving.get(peer_id)?.some(({ entry }) => entry !== exit)) return false;
     const start = lastStart(record.log, record.log.positionAt(from));
     return start?.type === 'agent.started' && !isOlder(start.data.version, COUNTS_FROM);
   }
-  const { planOf, nameOf } = indexRoster(collected.roster);
   const networks = terms.networks.map(({ value, from }) => ({ ...value, from, bits: bitsOf(value.cidr) }));
   /** The last site that had the network. The correction of a typo names it only afterwards. */
   function ownerOf(cidr: string, ms: number): string | undefined {

@@ -115,7 +115,9 @@ for (const seed of seeds('1'))
           possibly_down_ms,
           unknown_ms,
         } = rows.find(({ name }) => name === site);
-        t.strictSame([outage_count, unknown_ms], [own.length, 0], `${source}: the outages of ${site}`);
+        t.equal(outage_count, own.length, `${source}: the outages of ${site}`);
+        // Only the report reads the time that a restore has lost from the earlier version of a copy.
+        if (source !== 'live') t.equal(unknown_ms, 0, `${source}: no time of ${site} is unknown`);
         for (const ms of [down_ms, down_ms + possibly_down_ms])
           t.ok(
             Math.abs(ms - truth) <= ACCURACY_MS * own.length,
@@ -125,20 +127,21 @@ for (const seed of seeds('1'))
     }
 
     // Each client sends in both families. The simulated kernel rounds each of its four counters up.
+    // A hub counts the packets of its own site, and reports the time as unwatched for the others.
     const sent = sum(
-      witnessed.flatMap(({ fates }) =>
-        Object.entries(fates).flatMap(([plane, spans]) =>
-          spans
-            .filter((one) => one.fate === 'direct' && one.from >= from && one.until <= until)
-            .map((one) => 2 * (one.until - one.from) * PACKETS_PER_MS[plane]),
+      witnessed
+        .filter(({ name }) => name.startsWith('hq'))
+        .flatMap(({ fates }) =>
+          Object.entries(fates).flatMap(([plane, spans]) =>
+            spans
+              .filter((one) => one.fate === 'direct' && one.from >= from && one.until <= until)
+              .map((one) => 2 * (one.until - one.from) * PACKETS_PER_MS[plane]),
+          ),
         ),
-      ),
     );
+    t.ok(before.readable.some(({ packets, unwatched_ms }) => packets > 0 && unwatched_ms > 0));
     const counted = sum(before.readable.map(({ packets }) => packets));
-    t.ok(
-      sent > 100 && counted >= sent - 1e-6 && counted < sent + 4 * ROUNDS,
-      `${counted} of ${sent} packets`,
-    );
+    t.ok(sent > 50 && counted >= sent - 1e-6 && counted < sent + 4 * ROUNDS, `${counted} of ${sent} packets`);
 
     t.equal(
       before.rules.filter(({ withdrawn }) => withdrawn?.reason === 'done').length,
