@@ -117,6 +117,9 @@ const said = await withSimulatedCluster(plan, 1, async (cluster) => {
 
   /** branch-2 loses a period of plaintext with its disk, and branch-1 is removed. */
   async function laterBundle() {
+    // With `reject`, the network would stay blocked without its route.
+    await run(cluster, 'hq', 'services', 'update', 'from-branch-2', '--on-failure', 'direct', '--yes');
+    await cluster.sleep(5_000);
     const backup = await cluster.acts.copy('branch-2');
     const other = ['routes', 'update', '1', '--service', 'from-branch-2', '--yes', '--dest-cidr'];
     const [route] = JSON.parse(
@@ -324,7 +327,7 @@ t.test("the periods agree with the clients' own records, and the table is their 
   t.strictSame(wrong.slice(0, 5), []);
   t.same(
     new Set(periods.map(({ traffic }) => traffic)),
-    new Set([...Object.keys(FATES), 'failed', 'unknown', 'possible']),
+    new Set([...Object.keys(FATES), 'failed', 'unknown', ...OVERLAPPING]),
   );
   t.match(
     periods.findLast(({ traffic }) => !OVERLAPPING.includes(traffic)),
@@ -352,8 +355,9 @@ t.test('a removed, a dead and a restored branch keep their past in a later bundl
   );
   const leak = lost.find(({ cause }) => cause === 'no_route');
   t.match(leak, { traffic: 'possible' });
-  t.ok(
+  t.notOk(
     lost.some(({ traffic, from, until }) => traffic === 'unknown' && from <= leak.from && leak.from < until),
+    'the copy has the time that the restore has lost',
   );
   const verdict = JSON.parse(said.later.stdout);
   t.match(verdict, { sound: true, report_check: 'exact', former: [{ name: 'branch-1', copied_by: 'hq' }] });
