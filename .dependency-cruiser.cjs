@@ -44,13 +44,7 @@ const ROOMS = {
   'src/installation.ts': [],
   'src/version.ts': ['src/installation.ts'],
   // Runs in the browser, as a second client of the API.
-  'src/console': [
-    'events',
-    'projections/verdict',
-    'src/audit',
-    'cli/answers.ts',
-    'cli/output/shell-word.ts',
-  ],
+  'src/console': ['events', 'projections/verdict', 'src/audit', 'cli/answers.ts', 'cli/output/shell-word.ts'],
   'src/agent': ['events', 'projections', 'src'],
   cli: [
     'events',

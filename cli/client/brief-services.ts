@@ -16,6 +16,7 @@ export async function servicesAround(client: Client, host: string | undefined) {
   const wanted = all.filter(
     (one) => !one.connects || [one.source_peer_id, ...namedExits(one)].some((id) => id === host),
   );
-  if (wanted.length > Math.min(ONE_BY_ONE, all.length / ONE_BY_ONE)) return client.list('/v1/services', 'services');
+  if (wanted.length > Math.min(ONE_BY_ONE, all.length / ONE_BY_ONE))
+    return client.list('/v1/services', 'services');
   return Promise.all(all.map((one) => (wanted.includes(one) ? client.get(`/v1/services/${one.id}`) : one)));
 }

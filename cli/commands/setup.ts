@@ -301,7 +301,12 @@ export const setup: Run = async (outer, input) => {
   const yaml =
     output.format === 'table'
       ? ''
-      : clusterYaml(peers, await client.list('/v1/services', 'services'), licensePath, await client.get('/v1/sites'));
+      : clusterYaml(
+          peers,
+          await client.list('/v1/services', 'services'),
+          licensePath,
+          await client.get('/v1/sites'),
+        );
   await output.either({ did, commands, cluster_yaml: yaml, proof: outcome.proof ?? null }, () => '');
   return exit;
 };
