@@ -1,3 +1,4 @@
+import { namedExits } from '../../projections/desired/relevant.ts';
 import { linkedWith } from '../../projections/sites/layout.ts';
 import type { SiteLayout } from '../../projections/views.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
@@ -5,6 +6,7 @@ import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../src/vocabu
 import { itemsOf } from '../../src/vocabulary/text/list.ts';
 import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
+import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
 import { peerId, pick } from '../client/resolve.ts';
 import type { Run } from '../command.ts';
@@ -217,6 +219,16 @@ export const remove: Run = async (context, input) => {
   for (const note of siteDeletionNotes(site, rules, await accessRulesOf(client)))
     context.terminal.note(printable(note));
   noteBlocked(context, await client.get('/v1/sites'), blocked);
+  const isAtSite = (peer: string) => gateways.some((one) => one.id === peer);
+  const staying = (await briefServices(client).catch(() => [])).filter((one) =>
+    [one.source_peer_id, ...namedExits(one)].some(isAtSite),
+  );
+  for (const service of staying)
+    context.terminal.note(
+      printable(
+        `Note: the service ${service.name} still carries traffic to or from its gateway. To end that, run: arctic services delete ${shellWord(service.name)}`,
+      ),
+    );
   for (const peer of gateways)
     context.terminal.note(
       printable(

@@ -230,6 +230,8 @@ export interface ProtectedNetwork {
   readonly cidr: Cidr;
   /** Only the traffic from this network is protected. */
   readonly source?: Cidr;
+  /** This host has only received traffic from it, as an exit. */
+  readonly is_client?: true;
 }
 
 /** The guard's last check. Among `networks` and `open`, the longest prefix decides, and `open` wins a tie. */

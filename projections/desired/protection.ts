@@ -56,8 +56,8 @@ export function configuredProtection(
     sites: isConnected ? sites.all.flatMap(({ id, networks }) => (id === self.site_id ? [] : networks)) : [],
     left: blockedFor(sites, self).map(({ cidr }) => cidr),
     routed: [
+      ...clients.map((cidr) => ({ cidr, is_client: true as const })),
       ...wholeRoutes(views, [...entries, ...refusing].filter(hasReject)),
-      ...clients.map((cidr) => ({ cidr })),
     ].filter(({ cidr }) => isPrivate(cidr)),
     exceptions: () => ({
       released: [...networksOf(local), ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],

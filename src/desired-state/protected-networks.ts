@@ -37,11 +37,15 @@ export function protectedAfter(
   if ([before, sites, left, routed].every(({ length }) => length === 0))
     return { ...NOTHING_PROTECTED, remembered: [] };
   const { released: given, open } = configured.exceptions();
-  const present = [...sites.map(whole), ...routed];
+  const [clients, carried] = [routed.filter((one) => one.is_client), routed.filter((one) => !one.is_client)];
+  const present = [...sites.map(whole), ...carried];
+  // A service that only ends here takes none of the traffic that this site sends to its entry.
+  const isClient = networkIndex(clients.map(({ cidr }) => cidr)).covers;
   const anySource = networkIndex(present.flatMap(({ cidr, source }) => (source ? [] : cidr)));
   const bySource = present.flatMap(({ cidr, source }) => (source ? { cidr, source } : []));
-  const isPresent = ({ cidr, source }: ProtectedNetwork): boolean =>
+  const isPresent = ({ cidr, source, is_client }: ProtectedNetwork): boolean =>
     anySource.covers(cidr) ||
+    (is_client === true && isClient(cidr)) ||
     (source !== undefined &&
       bySource.some((one) => isWithin(cidr, one.cidr) && isWithin(source, one.source)));
   const [isReleased, isGiven] = [networkIndex(released).covers, networkIndex(given).has];
@@ -52,7 +56,7 @@ export function protectedAfter(
   const blocked = sorted([...former, ...sites.map(whole)]);
   const isBlocked = networkIndex(blocked.map(({ cidr }) => cidr)).covers;
   return {
-    remembered: sorted([...blocked, ...routed]),
+    remembered: sorted([...clients, ...blocked, ...carried]),
     former,
     blocked,
     open: sortedBy(open.filter(isBlocked), String),

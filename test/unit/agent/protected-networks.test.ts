@@ -31,6 +31,17 @@ t.test("a one-way route's network is blocked once the route is gone, for its sou
   t.strictSame(after(routed, { routed: [{ cidr: '10.1.0.0/16' }] }).former, [], 'a wider route has it');
 });
 
+t.test("a service that only ends here does not unblock its entry's network", async (t) => {
+  const asExit = { routed: [{ cidr: PARIS, is_client: true }] };
+  t.strictSame(after(from(asExit), asExit).blocked, [], 'this host never sent there through Arctic');
+  for (const before of [{ ...asExit, sites: [PARIS] }, { routed: [...asExit.routed, { cidr: PARIS }] }]) {
+    const left = after(after(from(before), asExit), asExit);
+    t.equal(blocks(left, '10.1.0.9'), PARIS);
+    t.strictSame(after(after(left, asExit, [PARIS]), asExit).blocked, [], 'until it is released');
+  }
+  t.equal(blocks(after(from(asExit), {}), '10.1.0.9'), PARIS);
+});
+
 t.test('direct ends the protection of its own network, and of no narrower one', async (t) => {
   const lost = after(from({ sites: [PARIS] }), {});
   t.equal(blocks(after(lost, { released: [SUMMARY], open: [SUMMARY] }), '10.1.0.9'), PARIS);
