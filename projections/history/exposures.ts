@@ -313,7 +313,10 @@ export function* exposuresOf(
     const found: Parameters<Observer>[0][] = [];
     const gained: Region[] = [];
     yield* effectOf(before, after, new Map(), LIMITS, (one) => {
-      if (one.kind === 'unencrypted' && !isOwn(one.region)) found.push(one);
+      // A site that stops sending its internet traffic through the hub returns to the default of every site.
+      const { is_derived, dest_cidr } = one.rules[0]?.route ?? {};
+      const wasToInternet = is_derived === true && dest_cidr?.endsWith('/0') === true;
+      if (one.kind === 'unencrypted' && !isOwn(one.region) && !wasToInternet) found.push(one);
       if (one.kind === 'carried' && namedAtOf(one.region) === from) gained.push(one.region);
     });
     const lost: typeof found = [];

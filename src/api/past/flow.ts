@@ -35,7 +35,8 @@ export async function flowHistory(past: PastContext, { traffic, masqueraded, ...
     const entry = entryOf(fold, log.origin, traffic.source, attached);
     const facts = entry === log.origin ? { networks, masqueraded } : NO_FACTS;
     const fate = await inSlices(fateOf(fold, entry, traffic, facts), history.signal);
-    if (JSON.stringify(fate) !== JSON.stringify(edges.at(-1)?.fate)) edges.push({ ms, fate, change: events });
+    if (JSON.stringify(fate) !== JSON.stringify(edges.at(-1)?.fate))
+      edges.push({ ms, fate, change: events.filter(({ type }) => !type.startsWith('cluster.lock_')) });
   }
 
   const outages: readonly Outage[] = [

@@ -22,24 +22,26 @@ function Question() {
     go(Object.fromEntries([...values].map(([name, value]) => [name, String(value).trim()])));
   }
   return (
-    <form class="card heading" onSubmit={submit}>
-      {FIELDS.map(({ label, ...field }) => (
-        <label key={`${field.name} ${place[field.name]}`}>
-          {label}
-          <input {...field} maxLength={64} defaultValue={place[field.name] ?? ''} />
+    <form class="card" onSubmit={submit}>
+      <div class="heading">
+        {FIELDS.map(({ label, ...field }) => (
+          <label key={`${field.name} ${place[field.name]}`}>
+            {label}
+            <input {...field} maxLength={64} defaultValue={place[field.name] ?? ''} />
+          </label>
+        ))}
+        <label key={place.protocol}>
+          Protocol
+          <select name="protocol">
+            {['', 'tcp', 'udp', 'icmp'].map((one) => (
+              <option key={one} value={one} selected={one === (place.protocol ?? '')}>
+                {one.toUpperCase() || 'Default'}
+              </option>
+            ))}
+          </select>
         </label>
-      ))}
-      <label key={place.protocol}>
-        Protocol
-        <select name="protocol">
-          {['', 'tcp', 'udp', 'icmp'].map((one) => (
-            <option key={one} value={one} selected={one === (place.protocol ?? '')}>
-              {one.toUpperCase() || 'TCP with a port, or any'}
-            </option>
-          ))}
-        </select>
-      </label>
-      <button type="submit">Check</button>
+        <button type="submit">Check</button>
+      </div>
     </form>
   );
 }

@@ -3,6 +3,7 @@ import { readableOf } from '../../../cli/audit/readable.ts';
 import { lookUpAccess } from '../../../projections/access/lookup.ts';
 import { configuredProtection } from '../../../projections/desired/protection.ts';
 import { createDirectory } from '../../../projections/history/directory.ts';
+import { exposuresOf } from '../../../projections/history/exposures.ts';
 import { rosterIn } from '../../../projections/history/roster.ts';
 import { termsIn } from '../../../projections/history/terms.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
@@ -180,4 +181,14 @@ t.test('it waits for 2.0, retires the stored services, and refuses a narrowed si
   t.throws(() => change(through('paris')), /paris-hq is narrowed/);
   change(through('rome'));
   t.equal(fate(views, peers.rome, '203.0.113.9', '10.2.0.2'), 'rome-internet');
+});
+
+t.test('the return to the uplink is no plaintext in the history', async (t) => {
+  const { log, clock, change, service } = offices(t);
+  change([layout({ hub: 'dr' }), through('hq')]);
+  const entering = new Set([service('first-internet').id]);
+  clock.advance(60_000);
+  change(through('hq', 'uplink'));
+  const types = ['peer.registered', 'peer.admitted', 'service.created'];
+  t.strictSame(atOnce(exposuresOf(log, { entering, wanted: entering }, types)), []);
 });
