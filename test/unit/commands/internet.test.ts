@@ -158,7 +158,7 @@ t.test('the history knows when the connection began and ended', async (t) => {
     ...{ service_id, peer_id: paris, text: service_id },
     ...{ from: Date.parse(since), until: Date.parse(until) },
   }));
-  const findings = { plaintext, collected: { roster: { members: [], services } } };
+  const findings = { plaintext, times: [], members: [], collected: { roster: { members: [], services } } };
   const readable = readableOf(findings, termsIn(log), { siteOf: String, nameOf: String });
   t.strictSame(
     new Set(readable.flatMap(({ causes }) => causes.map((text) => /svc_\w+/.exec(text)[0]))),
