@@ -20,7 +20,16 @@ import { parseLine } from './line.ts';
 import { MARK } from './report.ts';
 import { createDemand, type Listed } from './report-gaps.ts';
 import type { ReadRow } from './report-reader.ts';
-import { eventRow, inert, isRefusal, REPORT_COLUMNS, ReportNames, type Row, wordsOf } from './report-rows.ts';
+import {
+  eventRow,
+  inert,
+  isRefusal,
+  namesFor,
+  REPORT_COLUMNS,
+  ReportNames,
+  type Row,
+  wordsOf,
+} from './report-rows.ts';
 import { Annotations, readSummary, SUMMARY_TYPE, type Summary } from './report-summary.ts';
 import { createAuditRows } from './rows.ts';
 import type { AuditFault } from './verify.ts';
@@ -132,9 +141,12 @@ export async function checkReport(
     const [usual, other] = closing.length > 0 ? [narrate, narrateAsReleased] : [narrateAsReleased, narrate];
     const due = rowOf(names.nameOf, usual);
     if (REPORT_COLUMNS.every((column) => row[column] === inert(due[column]))) continue;
-    const forms = [names.nameOf, names.nameThen, released.givenName].flatMap((nameOf) =>
-      [usual, other].map((tell) => rowOf(nameOf, tell)),
-    );
+    const forms = [
+      names.nameOf,
+      names.nameThen,
+      released.givenName,
+      namesFor(event.body, names.nameOf),
+    ].flatMap((nameOf) => [usual, other].map((tell) => rowOf(nameOf, tell)));
     for (const column of REPORT_COLUMNS) {
       if (forms.some((form) => row[column] === inert(form[column]))) continue;
       if (isUnconfirmed && column === 'Event') {

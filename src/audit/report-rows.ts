@@ -51,6 +51,10 @@ export function wordsOf(body: EventBody, change: FieldChange, nameOf: NameOf, te
   return [tell(event, change, nameOf), fieldsText(change.before, nameOf), fieldsText(change.after, nameOf)];
 }
 
+/** An export that withholds the license has its words without names. A limited member may sign such an event for any entity. */
+export const namesFor = ({ type }: Pick<EventBody, 'type'>, nameOf: NameOf): NameOf =>
+  type === 'license.installed' ? () => undefined : nameOf;
+
 /** One event as a log or an export has it, without its content. */
 export interface Reported {
   readonly body: Pick<EventBody, 'origin' | 'stream' | 'seq' | 'hlc' | 'type' | 'actor'>;

@@ -17,6 +17,7 @@ import {
   eventRow,
   isRefusal,
   NAMING_TYPES,
+  namesFor,
   REPORT_HEAD,
   ReportNames,
   type Row,
@@ -62,7 +63,7 @@ export function* exportReport(
       const event = { ...body, position } as AnyEvent;
       if (isExplanation(event) && event.version === 1 && !isRefusal(change)) explanation = event;
       if (!extent.take(stored, body).wanted) continue;
-      const words = wordsOf(body, change, nameOf, narrate);
+      const words = wordsOf(body, change, namesFor(body, nameOf), narrate);
       const reason = reasonIn(explanation, event);
       const row = eventRow({ body, recordedAtMs, hash }, words, nameOf);
       const remarks = [

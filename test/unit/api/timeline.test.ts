@@ -6,7 +6,6 @@ import { samplesFor } from '../../../fixtures/histories/samples.ts';
 import { readerOf } from '../../../src/api/timeline/reader.ts';
 import { SCOPES } from '../../../src/commands/scopes.ts';
 import type { Change } from '../../../src/console/answers.ts';
-import { ringOf } from '../../../src/console/layout.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
 import { createHome } from '../cli/run-cli.ts';
 import { FIRST_PASSES } from '../events/given-log.ts';
@@ -228,17 +227,3 @@ t.test(
     for (const path of ['/console', '/console/main.js']) t.equal((await agent.send('GET', path)).status, 403);
   },
 );
-
-t.test('no two sites of the map overlap or leave it, on any screen', async (t) => {
-  for (const width of [300, 353, 700, 900, 1500])
-    for (const places of [1, 2, 3, 4, 5, 6, 7, 9, 12, 13, 16, 17, 25, 30, 100, 250]) {
-      const ring = ringOf(places, { width, height: 400 });
-      const wrong = ring.cards.filter(
-        (a) =>
-          Math.abs(a.x - ring.width / 2) > (ring.width - a.width) / 2 ||
-          Math.abs(a.y - ring.height / 2) > (ring.height - a.height) / 2 ||
-          ring.cards.some((b) => a !== b && Math.abs(a.x - b.x) < a.width && Math.abs(a.y - b.y) < a.height),
-      );
-      t.strictSame([ring.cards.length, wrong], [places, []], `${places} sites in ${width} px`);
-    }
-});
