@@ -70,7 +70,7 @@ export const WHICH: Group = {
           name: 'from',
           type: 'text',
           value: 'ADDRESS',
-          summary: "Address of the client. The answer is then for the gateway of the client's site.",
+          summary: "Address of the client. The result is then that of the gateway of the client's site.",
         },
         {
           name: 'protocol',

@@ -22,6 +22,8 @@ const POLL_MS = 2_000;
 const RECHECK_MS = 60_000;
 /** Checks take at most this share of the time. */
 const CHECK_SHARE = 1 / 200;
+/** On a busy host a check takes long, and the share alone would delay the alarm by minutes. */
+const MAX_REST_MS = 20_000;
 /** For each side. Every route is evaluated against every rule. */
 const MAX_ROUTES = 8;
 
@@ -49,7 +51,7 @@ export function createForwardWatch(
   options: Pick<SurveyOptions, 'ports' | 'parentInterface'>,
   { kernel, clock, views, logger }: ForwardWatchDeps,
 ) {
-  const share = createTimeShare(CHECK_SHARE);
+  const share = createTimeShare(CHECK_SHARE, MAX_REST_MS);
   let obstacles: readonly FirewallObstacle[] = [];
   let last = { inputs: [] as readonly unknown[], at: Number.NEGATIVE_INFINITY };
   let turn: Promise<void> | undefined;

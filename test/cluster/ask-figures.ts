@@ -57,7 +57,7 @@ export async function askFigures(
   if (opened === undefined) return undefined;
   const figuresOf = (from: number, until: number) =>
     withFindings(opened.records, { since: iso(from), until: iso(until) }, async (findings) =>
-      figuresIn(summaryOf(findings, iso(until), openingOf(findings))),
+      figuresIn(summaryOf(findings, iso(until), (await openingOf(findings)).opening)),
     );
   const cuts = cutsIn(life, effects);
   const parts = [];

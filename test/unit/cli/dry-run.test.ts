@@ -95,6 +95,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'sites delete': ['bergen', closed],
     'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
     'sites link': ['bergen bodo', /different exit: any -> 172\.16\.3\.0\/24 at bergen/],
+    'sites rename': ['bergen molde', /^Effect on traffic: none/],
     'sites unlink': ['bergen bodo', /^Effect on traffic: none/],
     'sites disconnect': ['--yes', closed],
     'sites release': ['172.16.8.0/24', /unencrypted: any -> 172\.16\.8\.0\/24/],
