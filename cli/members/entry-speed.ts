@@ -66,7 +66,12 @@ async function speedAt(
   return {
     service_id: id,
     service: name,
-    entry: { ...entry, error: reply?.error ?? null },
+    entry: {
+      peer_id: entry.peer_id,
+      name: entry.name,
+      is_local: entry.is_local,
+      error: reply?.error ?? null,
+    },
     exit: ends.find(({ peer_id }) => peer_id === exit)?.name ?? exit,
     measurement,
     around: isShort
