@@ -7,9 +7,12 @@ import { CARRIED, createScene } from './scene.ts';
 
 const { lab, member, ask, gives, arctic, json, get, failures, agentOf, now, hold } = await createScene(t);
 const sampleOf = (port: number) => ({ protocol: 'tcp', source: '10.91.1.2', destination: '10.91.3.2', port });
+const counted = async () =>
+  (await get(0, '/v1/services')).services.flatMap(({ verdict }) => verdict.faults).find((one) => one.counted)
+    ?.counted;
 
 t.test(
-  'an exit without its route is drift at both ends, and stays in the history',
+  'an exit without its route is a fault at both ends and no drift, and stays in the history',
   { timeout: 120_000 },
   async (t) => {
     await lab.exec('exit', ['ip', 'route', 'add', 'unreachable', '10.91.3.2/32']);
@@ -31,8 +34,8 @@ t.test(
     );
     t.match(fates.join(' '), /^(E[A-Z]+ ?)+$/, 'the client saw every connection fail');
     const drift = await arctic('drift', '--json');
-    t.equal(drift.code, 7);
-    t.match(JSON.parse(drift.stdout).traffic, [{ outcome: 'failed', sample: sampleOf(7000) }]);
+    t.same([drift.code, JSON.parse(drift.stdout).traffic], [0, []]);
+    t.match(await counted(), { outcome: 'failed', sample: sampleOf(7000) });
     await lab.exec('exit', ['ip', 'route', 'del', 'unreachable', '10.91.3.2/32']);
     await gives(CARRIED, 'tcp');
     const isOver = async (side: number) => (await failures(side))[0].until !== null;
@@ -55,7 +58,6 @@ t.test(
       .filter(({ cause }) => cause === 'failed' || cause === 'traffic-failed')
       .map(({ host }) => host);
     t.same([complete, new Set(reporters)], [true, new Set(['entry', 'exit'])]);
-    t.equal((await arctic('drift')).code, 0);
     const copy = join(member(0).agent.dataDir, 'arctic.db');
     t.match(
       (await json('status', '--at', middle, '--db', copy)).story.incidents.filter(
@@ -82,11 +84,7 @@ t.test(
         async () => client.output().match(/reset/g)?.length === 5,
         60_000,
       ),
-      eventually(
-        'the entry counts them',
-        async () => (await get(0, '/v1/drift')).traffic[0]?.count === 5,
-        60_000,
-      ),
+      eventually('the entry counts them', async () => (await counted())?.count === 5, 60_000),
     ]);
     await eventually('and records them', async () => (await failures(0, since)).length > 0, 30_000);
     const history = await eventually(

@@ -102,7 +102,7 @@ t.test('commands fetch and show only the routes that they need', async (t) => {
   ]) {
     const { code, stderr } = await home.run([...line.split(' '), '--debug'], { env });
     t.equal(code, 0, line);
-    t.match(stderr, 'routes=false');
+    t.match(stderr, line === 'status' ? '/v1/status' : 'routes=false');
     t.notMatch(stderr, /GET \S+\/v1\/services(\/\w+)?(\?limit=\d+)? /);
   }
   const show = ['services', 'get', 'web'];
