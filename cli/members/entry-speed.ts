@@ -19,6 +19,9 @@ type Entered = { readonly id: string; readonly name: string; readonly entry: Mem
 /** The reach of the nearby events. A longer period lists its own events, and has no one moment for its problems. */
 export const NEARBY_MS = 3_600_000;
 
+/** The history of the cluster adds each member's events to its row. */
+const memberOf = ({ peer_id, name, is_local }: Member): Member => ({ peer_id, name, is_local });
+
 /** A service can change its entry, and a new service can take the name of a deleted one. */
 async function entriesThen(
   client: Client,
@@ -27,7 +30,7 @@ async function entriesThen(
 ): Promise<readonly Entered[]> {
   const all = own.matches
     .filter(({ kind }) => kind === 'service')
-    .flatMap(({ id, name }) => own.entries.map((entry) => ({ id, name, entry })));
+    .flatMap(({ id, name }) => own.entries.map((entry) => ({ id, name, entry: memberOf(entry) })));
   if (all.length <= 1) return all;
   const states = await Promise.all(
     [since, until].map((at) => client.get('/v1/replay', { query: { until: at, projection: 'services' } })),
@@ -49,7 +52,7 @@ async function speedAt(
   const isShort = last - first <= NEARBY_MS;
   const query = { of: id, since: isoTime(Math.max(0, first - NEARBY_MS)), until: isoTime(last + NEARBY_MS) };
   const eventsAt = async (host: Client) => (await host.get('/v1/history', { query })).events;
-  const ends = [entry, ...own.exits.filter(({ peer_id }) => peer_id !== entry.peer_id)];
+  const ends = [entry, ...own.exits.filter(({ peer_id }) => peer_id !== entry.peer_id).map(memberOf)];
   // All at once, so that a silent host costs its timeout only once.
   const roster = isShort ? await rosterOver(client, period) : undefined;
   const [[reply], [nearby], problems] = await Promise.all([
@@ -66,12 +69,7 @@ async function speedAt(
   return {
     service_id: id,
     service: name,
-    entry: {
-      peer_id: entry.peer_id,
-      name: entry.name,
-      is_local: entry.is_local,
-      error: reply?.error ?? null,
-    },
+    entry: { ...entry, error: reply?.error ?? null },
     exit: ends.find(({ peer_id }) => peer_id === exit)?.name ?? exit,
     measurement,
     around: isShort
