@@ -43,13 +43,13 @@ const MAX_INCIDENTS = 1_000;
 const MAX_OUTAGES = 100;
 /** A range has at most so many of the host's own observations for each entry that is asked for. An outage has about ten. */
 const EVENTS_AN_ENTRY = 100;
-const LEAST_ENTRIES = 200;
+const MIN_ENTRIES = 200;
 
 /** The earliest time that a question reads. */
 function earliestOf({ log }: PastContext, { until, limit }: ClusterQuestion): number {
   const filter = { stream: 'local', until: pointOf(log, until, 'last').position, limit: 1 } as const;
   const [[last] = []] = log.stored(filter, { reverse: true });
-  const seq = (last?.seq ?? 0) - EVENTS_AN_ENTRY * Math.max(LEAST_ENTRIES, limit);
+  const seq = (last?.seq ?? 0) - EVENTS_AN_ENTRY * Math.max(MIN_ENTRIES, limit);
   const [first] = seq > 0 ? log.chain(log.origin, 'local', seq, 1) : [];
   return (first && log.recordedAt(first.position)) ?? 0;
 }
