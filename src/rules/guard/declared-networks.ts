@@ -8,9 +8,11 @@ import type { IpFamily, NftChain, NftExpression, NftRule } from '../../kernel/co
 import {
   compare,
   goTo,
+  IPPROTO_TCP,
   jumpTo,
   loadPayload,
   matchCtLabel,
+  matchCtState,
   matchCtStatus,
   matchFamily,
   matchL4Protocol,
@@ -24,7 +26,7 @@ import type { Cidr } from '../../vocabulary/brand.ts';
 import { familyOf } from '../../vocabulary/net/cidr.ts';
 import { choiceSuffix, isNarrowed, portRanges, protocolsOf } from '../../vocabulary/net/route-choice.ts';
 import { networkSets } from '../shared/network-sets.ts';
-import { isOriginal } from '../shared/packets.ts';
+import { isOriginal, matchSyn } from '../shared/packets.ts';
 import { matchDestination } from '../shared/select.ts';
 import { forwarded } from '../shared/shortcuts.ts';
 import { LABEL } from '../state.ts';
@@ -36,6 +38,8 @@ type Match = readonly NftExpression[];
 /** Of exceptions, and of gaps between ports, because a rule has at most 128 expressions. Further ones are guarded too. */
 const MAX_EXCEPTIONS = 16;
 const drop = verdict('drop');
+/** A segment in the middle of a connection that conntrack has never seen. */
+const unknownSegment = [...matchL4Protocol(IPPROTO_TCP), ...matchSyn('!='), ...matchCtState('new')];
 
 function matchPorts(ports: string | null | undefined, view: View): Match {
   const ranges = portRanges(ports).toSorted(([a], [b]) => a - b);
@@ -122,6 +126,7 @@ export function compileDeclared({
       rules: [...needsNoNote, { comment: 'only the list guards it', expressions: [goTo('note_client')] }],
     },
     { name: 'to_declared', rules: ifServer('answer', [drop]) },
+    { name: 'refuse_declared', rules: ifServer('answer', [goTo('rejection')]) },
     // Conntrack would take the reply for that of a direct connection.
     { name: 'from_other_exit', rules: ifServer('packet', [...matchNoReversePath(), drop]) },
   ];
@@ -134,6 +139,15 @@ export function compileDeclared({
     dropToClient: (comment: string, when: Match = []) => ifToClient(comment, when, drop),
     /** Drops a packet that a declared server has sent to a declared client. */
     dropAnswers: ifToClient('it may answer a declared client', forwarded, jumpTo('to_declared')),
+    /**
+     * For a packet that no engine has claimed. After a power cut or a pair's takeover this host lacks the connection, and `dropAnswers`
+     * would let its sender retransmit for minutes.
+     */
+    resetUnknown: ifToClient(
+      'an unknown connection with a declared client',
+      [...forwarded, ...unknownSegment],
+      jumpTo('refuse_declared'),
+    ),
     /** For prerouting. Another exit may have decrypted a packet, whose reply would leave by the uplink. */
     checkArrival: (has_other_exits ? clientSets.lookups('source') : []).flatMap(({ name, match }) =>
       Object.entries({

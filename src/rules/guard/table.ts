@@ -347,6 +347,7 @@ const verdictChains = (
   shortcuts: GuardShortcuts,
   protection: ReturnType<typeof compileProtection>,
   strays: readonly NftRule[],
+  resetUnknown: readonly NftRule[],
 ): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
@@ -395,7 +396,7 @@ const verdictChains = (
       { comment: 'would leave unencrypted', expressions: [drop] },
     ],
   },
-  { name: 'refuse', rules: [...protection.refuse, check, ...rejection] },
+  { name: 'refuse', rules: [...protection.refuse, ...resetUnknown, check, ...rejection] },
   { name: 'check', rules: checkRules(shape) },
   { name: 'on_link', rules: staysOnLink },
   { name: 'decide', rules: decideRules },
@@ -484,7 +485,7 @@ export function guardTemplate(
         [
           ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...arriving.chains,
-          ...verdictChains(shape, shortcuts, protection, strays.check),
+          ...verdictChains(shape, shortcuts, protection, strays.check, isExit ? declared.resetUnknown : []),
           ...inner.chains,
         ],
         guardsIpv6,

@@ -1,6 +1,7 @@
 /** A limited branch with two gateways. The witnesses are the addresses that servers see, and a provider that counts private packets. */
 import t from 'tap';
 import { applied } from '../scenes/barrier.ts';
+import { openConnection } from '../scenes/open-connection.ts';
 import { sourceSeen, startSourceEcho } from '../scenes/source-echo.ts';
 import { createSites, within } from './site.ts';
 
@@ -72,7 +73,9 @@ t.test('traffic follows the gateway that holds the shared address', { timeout: 3
   await sh('a', `ip route replace ${hq.network} via ${OWN.b}`);
   await sh('b', `ip route replace ${hq.network} via ${OWN.a}`);
   t.equal(await sourceSeen(lab, hq.host, OWN.b, 'tcp'), hq.address, 'with the routes of the manual it has');
+  const send = await openConnection(lab, branch.host, hq.address);
   await t.resolves(move('a', 'b'), 'both agents run');
+  t.equal(await send(), 'ECONNRESET', 'the new holder resets a connection of the former one');
 
   // The standby's switch port dies, so its keepalived would take the address too.
   const claims = async () =>
