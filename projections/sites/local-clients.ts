@@ -1,4 +1,4 @@
-/** The clients that their site keeps local on purpose. Other sites refuse them, and that is no fault of a service. Pure. */
+/** The clients that their site keeps local on purpose, or whose network an operator has removed. Other sites refuse them, and that is no fault of a service. Pure. */
 import type { ServiceId } from '../../src/vocabulary/brand.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { hostCidr } from '../desired/local-networks.ts';
@@ -11,8 +11,11 @@ export function isLocalClient(views: Views, serviceId: string, address: string):
   const site = views.sites().get(views.peers.get(service.source_peer_id)?.site_id);
   const has = (networks: readonly string[] = []) =>
     networks.some((cidr) => isWithin(hostCidr(address), cidr));
-  if (!has(site?.local_networks)) return false;
+  const { all, layout, blocked } = views.sites();
   // The hub's services also carry the clients of the branches.
-  const carried = isHub(views.sites().layout, site?.id) ? views.sites().all : [site];
+  const isOfHub = isHub(layout, site?.id);
+  const removed = blocked.flatMap(({ cidr, site_id }) => (isOfHub || site_id === site?.id ? cidr : []));
+  if (!has(site?.local_networks) && !has(removed)) return false;
+  const carried = isOfHub ? all : [site];
   return !carried.some((one) => has(one?.networks));
 }

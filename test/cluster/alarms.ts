@@ -52,7 +52,8 @@ function foreignAt(model: Model, service: Service, host: Site): Truth {
   const { direct, blocked } = model.fatesOfService(service, 'udp');
   const arriving = (host === service.entry ? [] : workloadsOf(model.plan, service.name)).map((workload) => {
     const { fromVlan, services } = workload;
-    const lacks = model.sites.lacks(host, fromVlan);
+    // sites.md: the clients of a network that an operator has removed raise no alarm.
+    const lacks = every(model.sites.lacks(host, fromVlan), not(model.sites.blocks(host, fromVlan)));
     // A tunnel's packet names no service, so a hub may count it for any that leads there from the same entry.
     if (services[0].entry === service.entry && workload.detours?.length && !workload.servers.includes(host))
       return maybe(lacks.may);
