@@ -3,8 +3,10 @@
 import type { LogReader } from '../../events/log/contract.ts';
 import { RECORD_END } from '../../events/log/contract.ts';
 import { lastLocal, localEvent } from '../../events/log/local-chain.ts';
+import { lostTimes } from '../../events/time/refetched.ts';
 import { sourceOfLogs } from '../../projections/history/log-source.ts';
 import { usesAndPeriods } from '../../projections/history/periods.ts';
+import { recoveredBy, spliced, withRecovered } from '../../projections/history/restored.ts';
 import {
   type Claim,
   claimOf,
@@ -31,7 +33,6 @@ import { isoTime, MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import { CAUSES, type Period } from '../../src/vocabulary/time/period.ts';
 import { type Peer, withLog } from './history.ts';
 import { asUnreadable, type MemberRecord, type Records } from './records.ts';
-import { recoveredBy, spliced, withRecovered } from './restored.ts';
 
 /** The newest so many changes are put into words for the page. */
 export const MAX_ENTRIES = 2_000;
@@ -347,7 +348,9 @@ export async function withFindings<Result>(
     const versions = record.others.map((version) => {
       const earlier = open(version.database);
       const stretch =
-        format === BUNDLE_FORMAT && !version.redating ? recoveredBy(log, endOf(earlier)) : undefined;
+        format === BUNDLE_FORMAT && !version.redating
+          ? recoveredBy(lostTimes(log), endOf(earlier))
+          : undefined;
       return { version, log: earlier, stretch };
     });
     return {

@@ -193,7 +193,13 @@ export async function examine(
   facts = { ...facts, ...(await wayBackFacts(client, facts, (id) => (isSiteService(id) ? siteGaps : gaps))) };
   const farHost = facts.ownRole?.name ?? (options.forwarded ? 'that peer' : new URL(url).hostname);
   return {
-    ...report(facts, asked?.reported ?? [], [...new Set([...gaps, ...siteGaps])], asked?.roster),
+    ...report(
+      facts,
+      asked?.reported ?? [],
+      [...new Set([...gaps, ...siteGaps])],
+      asked?.roster,
+      asked?.ofOthers,
+    ),
     sites: asked?.sites,
     siteGaps,
     ...(elsewhere && { farHost }),

@@ -8,7 +8,9 @@ import type { AgentFacts, Facts, PeerFacts } from '../../src/health/facts.ts';
 import { gatewayFacts } from '../../src/health/gateways.ts';
 import { splitAddress } from '../../src/vocabulary/net/address.ts';
 import { schemeOf } from '../../src/vocabulary/net/endpoint.ts';
+import { problemOf } from '../../src/vocabulary/problems.ts';
 import { isPeerReasonCode } from '../../src/vocabulary/reasons/peer.ts';
+import { remedyText } from '../../src/vocabulary/remedy.ts';
 import type { ClusterStatus, ItemOf } from '../answers.ts';
 import { briefServices } from '../client/brief-services.ts';
 import type { Client } from '../client/client.ts';
@@ -17,6 +19,7 @@ import { connectedSites } from '../client/site-support.ts';
 import type { Context } from '../context.ts';
 import { connectionFailure, Refusal, toFailure } from '../failure.ts';
 import { show, textOf } from '../fields.ts';
+import { fitToAsker } from '../text/advice.ts';
 import { readStatus } from '../text/service-status.ts';
 import { type PeerPorts, type Tried, tryPeers } from './peer-facts.ts';
 import { keepingExitsOf } from './way-back.ts';
@@ -30,6 +33,8 @@ export interface Asked {
   readonly gaps: readonly string[];
   /** Conditions the agent itself reports, for those the facts here do not cover. */
   readonly reported: readonly Finding[];
+  /** The other gateways that pass no client, by their own reports. */
+  readonly ofOthers?: readonly Finding[] | undefined;
   readonly roster?: Roster;
   readonly sites?: readonly SiteState[] | undefined;
 }
@@ -231,6 +236,7 @@ export async function askAgent(
             fromHere: row.source_peer_id === self,
             isLocked: row.locked === true,
             avoidsStandby: row.use_standby === false,
+            connectsSites: toSites.has(row.name),
             toHere: namedExits(row).some((exit) => exit === self),
             keepingExits: keepingExitsOf(row).filter(({ id }) => row.source_peer_id === self || id === self),
             bypassable: row.source_peer_id === self && row.on_failure !== 'reject',
@@ -268,6 +274,11 @@ export async function askAgent(
     reported: status.conditions.map(asFinding),
     roster: rosterOf(services ?? [], status.peers, list),
     sites: state?.sites,
+    ofOthers: state?.members.flatMap(({ id, name, is_local, conditions = [] }) =>
+      conditions
+        .filter(({ code }) => !is_local && problemOf(code).fault === 'gateway')
+        .map((row) => ofGateway(asFinding(row), id, name)),
+    ),
   };
 }
 
@@ -286,3 +297,16 @@ const asFinding = (row: ItemOf<ClusterStatus['conditions']>): Finding => ({
   steps: row.steps,
   ...(textOf(row, 'subject') === undefined ? {} : { subject: show(row, 'subject') }),
 });
+
+function ofGateway(found: Finding, id: string, name: string): Finding {
+  const steps = fitToAsker(found.steps, { farHost: name });
+  const about = { kind: 'peer', id, name } as const;
+  return {
+    ...found,
+    subject: name,
+    about,
+    text: `on ${name}: ${found.text}`,
+    steps,
+    remedy: remedyText(steps),
+  };
+}

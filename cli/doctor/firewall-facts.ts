@@ -62,7 +62,7 @@ export async function firewallFacts(
   try {
     const {
       gaps: unchecked,
-      stopsClients: _stops,
+      closed: _closed,
       undecidedLans: _lans,
       isolatedLans: _isolated,
       ...found

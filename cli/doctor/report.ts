@@ -69,11 +69,13 @@ export function report(
   reported: readonly Finding[],
   gaps: readonly string[],
   roster = rosterOf([], []),
+  ofOthers: readonly Finding[] = [],
 ): Report {
   const { findings: own, judged, implied } = evaluate(facts);
   const all = [
     ...own.map((one) => ({ about: null, ...one })),
     ...reported.filter(({ code }) => !judged.has(code)),
+    ...ofOthers,
   ];
   const findings = traceFindings(all, roster);
   const areas = AREAS.map((area): AreaReport => {

@@ -181,7 +181,7 @@ export async function withFirewall(
   return {
     ...outcome,
     findings,
-    ...(found.stopsClients && {
+    ...(found.closed.length > 0 && {
       firewall: {
         causes: obstacles.map((one) => ({ text: obstacleText(one), steps: one.steps })),
         flag: forwards || needsApply ? flag : undefined,

@@ -1,6 +1,7 @@
 /** Decides from the configuration whether one flow reaches its server, for `which`. Pure. */
 import type { Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import type { Direction } from '../../src/vocabulary/closed-gateway.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { denialText } from '../../src/vocabulary/text/access-text.ts';
 import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
@@ -25,8 +26,13 @@ export const NO_FACTS: EntryFacts = { networks: [], masqueraded: [] };
 export interface FlowFate {
   readonly outcome: (typeof FLOW_OUTCOMES)[number];
   readonly text: string;
-  /** An allowed flow needs one running gateway of each group. */
-  readonly needs: readonly { readonly gateways: readonly PeerId[]; readonly lacking: string }[];
+  /** An allowed flow takes the first running gateway of each group. */
+  readonly needs: readonly {
+    readonly gateways: readonly PeerId[];
+    /** The direction in which the flow passes each of them. */
+    readonly directions: readonly Direction[];
+    readonly lacking: string;
+  }[];
   /** An allowed flow needs each of these services too. */
   readonly services?: readonly ServiceId[];
   /** Of an allowed flow: it leaves unencrypted while its exits are down. */
@@ -125,11 +131,19 @@ export function* fateOf(
     far &&
     hasOneHub &&
     [...views.connections().byId.values()].find((one) => one.entry === exit && one.to === far.id);
-  const groups = [(service.connects && own?.gateways) || [entry], ...(far ? [far.gateways] : []), exits];
+  const isActive = (id: PeerId): number => Number(views.peers.get(id)?.is_active_gateway === true);
+  const inUseFirst = (gateways: readonly PeerId[]) => gateways.toSorted((a, b) => isActive(b) - isActive(a));
+  const need = (gateways: readonly PeerId[], directionAt: (gateway: PeerId) => Direction) => ({
+    ...{ gateways, directions: gateways.map(directionAt), lacking: unreachableText(views, gateways) },
+  });
   return {
     outcome: 'allowed',
     text: `allowed${rule == null ? '' : ` by access rule ${rule}`}`,
-    needs: groups.map((gateways) => ({ gateways, lacking: unreachableText(views, gateways) })),
+    needs: [
+      need(inUseFirst((service.connects && own?.gateways) || [entry]), () => (via ? 'transit' : 'outward')),
+      ...(far ? [need(inUseFirst(far.gateways), () => 'inward')] : []),
+      need(exits, (id) => (far && !far.gateways.includes(id) ? 'transit' : 'inward')),
+    ],
     services: [service.id, ...(onward ? [onward.service.id] : [])],
     bypasses: service.on_failure === 'direct',
   };
@@ -142,12 +156,18 @@ export const cutOff = (fate: FlowFate, why: string): FlowFate => ({
   text: fate.bypasses ? `${why}; bypassed, NOT encrypted` : why,
 });
 
-/** The fate while these gateways are down. `isDown` may give the cause of a gateway that runs, and so bypasses nothing. */
-export function withOutages(fate: FlowFate, isDown: (gateway: PeerId) => boolean | string): FlowFate {
-  const lost = fate.needs.find(({ gateways }) => gateways.every(isDown));
-  if (lost === undefined) return fate;
-  const cause = lost.gateways.map(isDown).find((one) => one !== true);
-  return cause
-    ? cutOff({ ...fate, bypasses: false }, `${lost.lacking}: ${cause}`)
-    : cutOff(fate, lost.lacking);
+/** The fate while these gateways are down. `whyClosed` gives the cause of a gateway that runs, and so bypasses nothing. */
+export function withOutages(
+  fate: FlowFate,
+  isDown: (gateway: PeerId) => boolean,
+  whyClosed: (gateway: PeerId, direction: Direction) => string | undefined,
+): FlowFate {
+  for (const { gateways, directions, lacking } of fate.needs) {
+    const at = gateways.findIndex((id) => !isDown(id));
+    const [gateway, direction] = [gateways[at], directions[at]];
+    if (gateway === undefined || direction === undefined) return cutOff(fate, lacking);
+    const cause = whyClosed(gateway, direction);
+    if (cause) return cutOff({ ...fate, bypasses: false }, `${lacking}: ${cause}`);
+  }
+  return fate;
 }

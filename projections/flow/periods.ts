@@ -1,5 +1,6 @@
 /** Lays the outages over the fates that the configuration gave one flow. Pure. */
 import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Direction } from '../../src/vocabulary/closed-gateway.ts';
 import { cutOff, type FlowFate, withOutages } from './fate.ts';
 
 /** The flow has this fate from `ms` on, until the next edge. */
@@ -15,6 +16,8 @@ export interface Outage {
   readonly from: number;
   readonly until: number;
   readonly text?: string;
+  /** Of a gateway that runs, and passes no client in these directions. */
+  readonly closed?: readonly Direction[];
 }
 
 export interface FlowPeriod<Change> extends Pick<FlowFate, 'outcome' | 'text'> {
@@ -42,8 +45,13 @@ export function flowPeriods<Change>(
     const times = own.flatMap((one) => [one.from, one.until]).filter((time) => time > ms && time < end);
     for (const from of [ms, ...new Set(times.sort((a, b) => a - b))]) {
       const lasting = own.filter((one) => one.from <= from && from < one.until);
-      const ofSites = withOutages(fate, (id: PeerId) => lasting.some(({ ids }) => ids.includes(id)));
-      const why = ofSites === fate ? lasting.find(({ text }) => text)?.text : undefined;
+      const of = (id: PeerId) => lasting.filter(({ ids }) => ids.includes(id));
+      const ofSites = withOutages(
+        fate,
+        (id) => of(id).some(({ closed }) => !closed),
+        (id, direction) => of(id).find(({ closed }) => closed?.includes(direction))?.text,
+      );
+      const why = ofSites === fate ? lasting.find(({ text, closed }) => text && !closed)?.text : undefined;
       const { outcome, text } = why === undefined ? ofSites : cutOff(fate, why);
       const last = periods.at(-1);
       // Several records of one outage begin a few seconds apart.

@@ -8,7 +8,7 @@ type State = (typeof STATES)[number];
 
 export interface HostState extends Stretch {
   readonly state: Exclude<State, 'available'>;
-  /** `lan`: it could not deliver to its LAN. */
+  /** `lan`: it could not deliver to its LAN, or its firewall passed no client. */
   readonly cause?: 'unheard' | 'lan';
 }
 

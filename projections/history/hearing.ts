@@ -2,6 +2,7 @@
  * The times in which a gateway was down, from the records of all members. It is down while its agent does not run, while it cannot
  * deliver to its LAN, and while no running member hears it. So a dead link is no outage if another one works. Pure.
  */
+import { cutsOffSite } from '../../src/vocabulary/closed-gateway.ts';
 import { isAgentEnd } from '../../src/vocabulary/problems.ts';
 import type { Roster } from '../verdict/roster.ts';
 import { DETECTION_SPREAD_MS, PROMPT_MS } from '../verdict/spans.ts';
@@ -68,9 +69,7 @@ function ownRecord(account: Account | undefined, silences: readonly Silence[]) {
     ended,
     /** Without a record. */
     blind: joined([...downtimes.filter(({ cause }) => !isAgentEnd(cause)).map(stretchOf), ...ended]),
-    lan: conditions.flatMap(({ code, severity, since = null, until }) =>
-      code === 'site-lan-unreachable' && severity === 'critical' ? stretchOf({ from: since, until }) : [],
-    ),
+    lan: conditions.filter(cutsOffSite),
   };
 }
 
@@ -122,7 +121,10 @@ export function hostStates(roster: Roster, accounts: readonly Account[]): (id: s
     const silences = silencesAt(id).toSorted((a, b) => a.from - b.from);
     return [
       ...as('down', 'unheard', off),
-      ...as('down', 'lan', lan),
+      // The record of a condition that keeps returning has only its first start and its last end.
+      ...lan.flatMap(({ since = null, until, times = 1 }) =>
+        as(times > 1 ? 'possibly_down' : 'down', 'lan', [stretchOf({ from: since, until })]),
+      ),
       ...as('unknown', 'unheard', [...without(blind, heard(id)), ...ended]),
       ...unheard(id).flatMap((outage) => {
         const during = silences.filter((one) => lasts(overlapOf(one, outage)));

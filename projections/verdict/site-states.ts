@@ -109,8 +109,9 @@ function ofLinks({ id }: Site, { hubs, from, to, isLost, nameOf }: SiteIndex): H
 
 /** The gateway in use reports that it passes no traffic. */
 function ofGateway({ id }: Site, inUse: Gateway, { incidentsAt }: SiteIndex): Health | undefined {
-  const [found] = incidentsAt(id).flatMap(({ cause, site_ids, from }) => {
-    const [state, text] = (site_ids.includes(inUse.id) && problemOf(cause).site) || [];
+  const [found] = incidentsAt(id).flatMap(({ cause, severity, site_ids, from }) => {
+    const [worst, text] = (site_ids.includes(inUse.id) && problemOf(cause).site) || [];
+    const state = worst && severity !== 'critical' ? 'degraded' : worst;
     return state ? health(state, text, state === 'down' ? from : null) : [];
   });
   return found;
@@ -177,13 +178,22 @@ function otherLinks(id: string, shown: string | undefined, index: SiteIndex): re
   ].flat();
 }
 
+/** A hub turns to the standby before that one has tried its own link. A site that sends no report may be cut off from both. */
+function isUnconfirmed(site: Site, { own, hubs, from, inUse, peerOf }: SiteIndex): boolean {
+  const gateway = inUse(site);
+  const isHeard = from(site.id).length > 0 || (gateway && peerOf(gateway)?.reached_by === 'member');
+  return hubs.includes(own?.id ?? '') && !hubs.includes(site.id) && !isHeard;
+}
+
 /** The path follows from the exits in use. */
-function pathOf({ id }: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_ms'> {
+function pathOf(site: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_ms'> {
+  const { id } = site;
   const { own, ownLink, to, nameOf } = index;
   if (id === own?.id) return { path: null, rtt_ms: null };
   const link = to(id).find(({ from_id }) => from_id === own?.id) ?? ownLink;
   const exit = link?.exit_id ?? undefined;
-  const first = exit === undefined ? [] : [exit === id ? 'direct' : `through ${nameOf(exit)}`];
+  const detour = link?.to_id === id && isUnconfirmed(site, index) ? 'trying' : 'through';
+  const first = exit === undefined ? [] : [exit === id ? 'direct' : `${detour} ${nameOf(exit)}`];
   return {
     path: [...first, ...otherLinks(id, exit, index)].join(', ') || null,
     rtt_ms: exit === id ? (link?.rtt_ms ?? null) : null,

@@ -229,8 +229,11 @@ export function wireEnforcement(
     interfaces: picture.interfaces,
     masquerades: masqueradeWatch.masquerades.current,
     internetExit,
-    firewallObstacles: forwardWatch.obstacles,
-    onLanChanged: inner.lostLans.onChanged,
+    closedFirewall: forwardWatch.found.current,
+    onLanChanged(listener: () => void): void {
+      inner.lostLans.onChanged(listener);
+      forwardWatch.found.onChanged(listener);
+    },
     coveringRoutes: desired.coveringRoutes,
     takenNetworks: networkRecord.taken,
     hub: desired.hub,

@@ -3,21 +3,26 @@
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { Views } from '../../projections/views.ts';
-import type { FirewallObstacle } from '../health/facts.ts';
+import { observed } from '../desired-state/observed.ts';
+import type { KernelFacts } from '../health/facts.ts';
 import type { FirewallDeps } from '../host/firewall/reader.ts';
 import { type Configuration, type SurveyOptions, surveyFirewall } from '../host/firewall/survey.ts';
+import type { Kernel } from '../kernel/contract.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import { createTimeShare } from '../scheduling/time-share.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 
 export interface ForwardWatchDeps extends FirewallDeps {
+  readonly kernel: FirewallDeps['kernel'] & Pick<Kernel, 'watch'>;
   readonly clock: Pick<Clock, 'after' | 'monotonic'>;
   readonly views: Views;
   readonly logger: Record<'debug', (fields: object, text: string) => void>;
 }
 
 const POLL_MS = 2_000;
+/** A check dates an outage, so it follows another program's commit at once. One reload makes several commits within this time. */
+const SETTLE_MS = 100;
 /** iptables-legacy and the interfaces change without a new generation of the ruleset. */
 const RECHECK_MS = 60_000;
 /** Checks take at most this share of the time. */
@@ -52,7 +57,9 @@ export function createForwardWatch(
   { kernel, clock, views, logger }: ForwardWatchDeps,
 ) {
   const share = createTimeShare(CHECK_SHARE, MAX_REST_MS);
-  let obstacles: readonly FirewallObstacle[] = [];
+  const found = observed<Pick<KernelFacts, 'obstacles' | 'closed'>>({ obstacles: [] });
+  let unwatch: (() => void) | undefined;
+  let cancel: (() => void) | undefined;
   let last = { inputs: [] as readonly unknown[], at: Number.NEGATIVE_INFINITY };
   let turn: Promise<void> | undefined;
 
@@ -66,24 +73,37 @@ export function createForwardWatch(
       configuration.routes.length > 0
         ? await surveyFirewall({ ...options, configuration: async () => configuration }, { kernel, clock })
         : undefined;
-    obstacles = survey?.stopsClients ? survey.kernel.obstacles : [];
+    const { closed = [], kernel: { obstacles = [] } = {} } = survey ?? {};
+    found.set(closed.length > 0 ? { obstacles, closed } : { obstacles: [] });
     share.spend(at, clock.monotonic() - at);
   }
-  const poll = recurring(clock, POLL_MS, () => {
+  function look(): void {
     if (clock.monotonic() < share.restUntil()) return;
     turn ??= check()
       .catch((error: unknown) => logger.debug({ err: error }, 'could not check the firewall'))
       .finally(() => {
         turn = undefined;
       });
-  });
+  }
+  const poll = recurring(clock, POLL_MS, look);
 
   return {
-    /** Empty while some client gets through. */
-    obstacles: () => obstacles,
-    start: poll.start,
+    /** Has no obstacle while some client gets through in each direction. */
+    found,
+    start(): void {
+      poll.start();
+      unwatch = kernel.watch(({ subsystem }) => {
+        if (subsystem !== 'nftables') return;
+        cancel ??= clock.after(SETTLE_MS, () => {
+          cancel = undefined;
+          look();
+        });
+      });
+    },
     async stop(): Promise<void> {
       poll.stop();
+      unwatch?.();
+      cancel?.();
       await turn;
     },
   };

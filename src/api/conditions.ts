@@ -90,7 +90,7 @@ export function factsOf(context: ApiContext): Facts {
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
     ...(context.lockedSysctls && { lockedSysctls: context.lockedSysctls() }),
     ...(context.kernelFacts && {
-      kernel: { ...context.kernelFacts, obstacles: context.firewallObstacles?.() ?? [] },
+      kernel: { ...context.kernelFacts, obstacles: [], ...context.closedFirewall?.() },
     }),
   };
   if (!readiness.license) return common;
@@ -233,6 +233,7 @@ export function factsOf(context: ApiContext): Facts {
         ),
         verdict,
         avoidsStandby: service.use_standby === false,
+        connectsSites: service.connects !== undefined,
         isOffStandby: Boolean(paths?.tcp.isStandbyOnly ?? paths?.tunnel.isStandbyOnly),
         fallbackExit: fallback
           ? (views.peers.get(fallback.peer_id as PeerId)?.name ?? fallback.peer_id)

@@ -7,6 +7,7 @@
 
 import type { Log, PageEntry, SignedPage } from '../../events/log/contract.ts';
 import { publicKeyObject, type Signer } from '../../events/proof/ed25519.ts';
+import { CALM_MS } from '../../events/time/flapping.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import type { HeldPage } from './held-times.ts';
@@ -31,6 +32,8 @@ interface State extends RecordEnd {
   /** The time of the first page, ms since the epoch. */
   readonly since: number;
   readonly window?: HeldPage['window'];
+  /** The arrival of the last page that tells of a flapping state. */
+  readonly flappedAt?: number | undefined;
 }
 
 type Entry = PageEntry & { readonly end: State };
@@ -41,6 +44,8 @@ export interface CopySummary {
   readonly mark: Mark;
   /** The copy has every event that the member recorded up to this time, ms since the epoch. */
   readonly until: number;
+  /** The member may hold back the events of a flapping state, until a fetch asks for them. */
+  readonly mayBeDamped: boolean;
 }
 
 export interface PageAnswer {
@@ -115,9 +120,11 @@ export function createCopies({ log, signer, clock }: Deps): Copies {
     },
     summaryOf(member) {
       const last = lastOf(member);
-      return (
-        last && { pages: last.number, versions: last.end.versions, mark: last.end.mark, until: last.until }
-      );
+      if (last === undefined) return undefined;
+      const { versions, mark, flappedAt = 0 } = last.end;
+      // A flapping state ends after a calm time, and until then it adds a summary every few minutes.
+      const mayBeDamped = clock.now() - flappedAt < 2 * CALM_MS;
+      return { pages: last.number, versions, mark, until: last.until, mayBeDamped };
     },
     marksOf: (member, isSearching) =>
       isSearching
@@ -156,6 +163,7 @@ export function createCopies({ log, signer, clock }: Deps): Copies {
         versions,
         since: last?.end.since ?? now,
         window: [Math.min(now, parent?.until ?? 0), now] as const,
+        flappedAt: signed.text.includes('"type":"flapping.') ? now : last?.end.flappedAt,
       };
       const entry = {
         number: (last?.number ?? 0) + 1,

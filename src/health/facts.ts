@@ -11,6 +11,7 @@ import type { CloneReport, ClosedPort, OwnFork, Stall } from '../gossip/contract
 import type { LockedSysctl } from '../kernel/contract.ts';
 import type { StorageFault } from '../measurements/contract.ts';
 import type { UplinkHealth } from '../paths/contract.ts';
+import type { Direction } from '../vocabulary/closed-gateway.ts';
 import type { Deviation } from '../vocabulary/deviation.ts';
 import type { Scheme } from '../vocabulary/net/endpoint.ts';
 import type { PeerReasonCode } from '../vocabulary/reasons/peer.ts';
@@ -147,6 +148,8 @@ export interface KernelFacts {
   readonly closedInputs: readonly PortRule[];
   /** Chains of the host's own firewall that refuse what they do not know, and know nothing of what the agent carries. */
   readonly obstacles: readonly FirewallObstacle[];
+  /** The obstacles pass no client in these directions. Only the agent sets it, and it omits all lesser obstacles. */
+  readonly closed?: readonly Direction[];
 }
 
 interface FirewallChain {
@@ -471,6 +474,8 @@ export interface ServiceFacts {
   /** Reconcilers that failed it, with the reason. */
   readonly failed: readonly { readonly reconciler: string; readonly reason: string }[];
   readonly verdict: Verdict;
+  /** It connects two sites. */
+  readonly connectsSites?: boolean;
   /** It has `--no-standby`. */
   readonly avoidsStandby?: boolean;
   /** It skips an exit that only a standby uplink reaches. Only the agent can tell. */

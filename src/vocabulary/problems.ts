@@ -64,7 +64,7 @@ export interface Problem<Code extends string = string> {
   readonly downtime?: 'sure' | 'possible';
   /** The fate of the service's traffic, for a condition without a period. */
   readonly fate?: 'fallback' | 'failed';
-  /** The state of the gateway's site, and the words for it. */
+  /** The state of the gateway's site while the condition is critical, and the words for it. */
   readonly site?: readonly [state: 'down' | 'degraded', text: string];
   /** The host also tells the limited members whose exit it is: all of them, or those whose internet traffic it takes. */
   readonly concerns?: 'entries' | 'internet';
@@ -237,7 +237,7 @@ const OF_CONDITIONS = {
   'site-lan-unreachable': { fault: 'gateway', concerns: 'entries', site: ['down', 'LAN unreachable'] },
   'host-firewall-obstructs': {
     ...hiddenBy('host-no-privilege'),
-    ...({ fault: 'gateway', concerns: 'entries', site: ['degraded', 'blocked by its firewall'] } as const),
+    ...({ fault: 'gateway', concerns: 'entries', site: ['down', 'blocked by its firewall'] } as const),
   },
   'site-network-missing': explains(
     10,

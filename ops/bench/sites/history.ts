@@ -51,7 +51,7 @@ async function measure(line: string): Promise<void> {
   const watch = setInterval(() => {
     peak = Math.max(peak, process.memoryUsage.rss());
   }, 10);
-  const message = { ...QUESTIONS[line], present: { now, networks: [], copyEnds } } as ToThread;
+  const message = { ...QUESTIONS[line], present: { now, networks: [], copyEnds, flushed: [] } } as ToThread;
   const answer = await thread?.ask(message, new AbortController().signal).finally(() => clearInterval(watch));
   const { user, system } = process.cpuUsage(cpu);
   const { entries, missing } = Object(answer);

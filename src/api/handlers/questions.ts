@@ -1,7 +1,9 @@
 import { isIP } from 'node:net';
+import type { FastifyRequest } from 'fastify';
 import { Type } from 'typebox';
-import { ServiceIdField } from '../../../events/catalogue/fields.ts';
+import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { createRecentChanges } from '../../../projections/history/activity.ts';
+import { pointOf } from '../../../projections/history/episodes.ts';
 import { hubPeriods } from '../../../projections/history/hub-periods.ts';
 import { outlineOf } from '../../../projections/history/outline.ts';
 import type { Contested } from '../../../projections/history/remarks.ts';
@@ -13,11 +15,14 @@ import type { ApiContext, App, LogContext } from '../context.ts';
 import { networkIn, TrafficQuery, trafficIn } from '../http/addresses.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn, recentIn } from '../http/moment.ts';
+import type { ClusterQuestion } from '../past/cluster.ts';
+import { createRecovery } from '../past/lost-times.ts';
 import { strict } from '../schemas/fields.ts';
 
 const text = (description: string) => Type.String({ minLength: 1, maxLength: 200, description });
 const scopeOf = (description: string) => Type.Optional(Type.Enum(['cluster', 'host'], { description }));
 const DEFAULT_EVENTS = 200;
+const DAY_MS = 86_400_000;
 
 const NamesQuery = Type.Object(
   {
@@ -97,7 +102,18 @@ const FlowQuery = Type.Object(
   { ...TrafficQuery.properties, since: Type.Optional(Moment), until: Type.Optional(Moment) },
   strict,
 );
-const RecordQuery = Type.Object({ since: Moment, until: Moment, network: Network }, strict);
+const RecordQuery = Type.Object(
+  {
+    since: Moment,
+    until: Moment,
+    network: Network,
+    peer_id: Type.Optional({
+      ...PeerIdField,
+      description: "Reads this host's copy of that member's record.",
+    }),
+  },
+  strict,
+);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
 /** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
@@ -182,8 +198,22 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     network: networkOf(query),
   });
 
-  app.get('/v1/history/cluster', { schema: { querystring: ClusterQuery } }, ({ query }, reply) =>
-    context.askPast('cluster', outlineQuestion(query), clientGone(reply)),
+  const recover = agent && createRecovery(agent);
+  async function withRecovered<Question extends Pick<ClusterQuestion, 'since' | 'until'>>(
+    request: FastifyRequest,
+    question: Question,
+  ) {
+    // Without `since` the range is a day long, and the start of an outage may lie before the range.
+    const { ms } = pointOf(log, question.since ?? question.until, 'first');
+    return { ...question, recovered: await recover?.(request, ms - 2 * DAY_MS) };
+  }
+
+  app.get('/v1/history/cluster', { schema: { querystring: ClusterQuery } }, async (request, reply) =>
+    context.askPast(
+      'cluster',
+      await withRecovered(request, outlineQuestion(request.query)),
+      clientGone(reply),
+    ),
   );
 
   // `status` asks for the last changes, and must not wait behind a long question.
@@ -192,18 +222,23 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
     return outlineOf({ log, views, directory, contested, signal: clientGone(reply) }, outlineQuestion(query));
   });
 
-  app.get('/v1/history/flow', { schema: { querystring: FlowQuery } }, ({ query }, reply) => {
+  app.get('/v1/history/flow', { schema: { querystring: FlowQuery } }, async (request, reply) => {
+    const { query } = request;
     const question = {
       traffic: trafficIn(query),
       since: query.since === undefined ? undefined : pastMoment(query.since, 'since'),
       until: pastMoment(query.until ?? 'now', 'until'),
       masqueraded: agent?.masquerades?.().map(({ cidr }) => cidr) ?? [],
     };
-    return context.askPast('flow', question, clientGone(reply));
+    return context.askPast('flow', await withRecovered(request, question), clientGone(reply));
   });
 
   app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, ({ query }, reply) => {
     const range = { since: pastMoment(query.since, 'since'), until: pastMoment(query.until, 'until') };
-    return context.askPast('record', { ...range, network: networkOf(query) }, clientGone(reply));
+    return context.askPast(
+      'record',
+      { ...range, network: networkOf(query), peer_id: query.peer_id },
+      clientGone(reply),
+    );
   });
 }

@@ -35,9 +35,14 @@ import {
   SiteParams,
   UpdateSiteBody,
 } from '../schemas/sites.ts';
+import { blockedGateways, type WhyClosed } from '../state/blocked-gateways.ts';
 import { servicesNow } from '../verdicts.ts';
 
-export function sitePresenter(context: ApiContext): (site: SiteView) => Static<typeof Site> {
+/** @param whyClosed by default no gateway's report is read */
+export function sitePresenter(
+  context: ApiContext,
+  whyClosed?: WhyClosed,
+): (site: SiteView) => Static<typeof Site> {
   const { views, identity } = context;
   const [configured, nowOf] = [configuredSites(views), servicesNow(context)];
   const ownLinks = Map.groupBy(
@@ -46,7 +51,10 @@ export function sitePresenter(context: ApiContext): (site: SiteView) => Static<t
   );
   return (view) => {
     const [site, gateways] = [configured(view), gatewaysOf(context, view)];
+    const inUse =
+      gateways.find(({ is_active }) => is_active) ?? gateways.find(({ is_reachable }) => is_reachable);
     const isCut = () =>
+      (inUse && whyClosed?.(inUse.id, 'inward')) ||
       !gateways.some(({ is_reachable }) => is_reachable) ||
       ownLinks.get(view.id)?.some(({ service }) => nowOf(service).paths?.tcp.fault);
     return { ...site, gateways, state: site.state === 'connected' && isCut() ? 'unreachable' : site.state };
@@ -57,12 +65,18 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   const { views, executor, identity } = context;
   const shown = (id: string) => sitePresenter(context)(requireSite(views, id));
 
-  function listed() {
+  const reportsOf = (sites: readonly SiteView[]) =>
+    blockedGateways(
+      context,
+      sites.flatMap(({ gateways }) => gateways),
+    );
+
+  function listed(whyClosed?: WhyClosed) {
     const { all, blocked, nameOf } = views.sites();
     const counts = new Map(context.guardFacts().blocked?.map(({ cidr, packets }) => [cidr, packets]));
     return {
       layout: shownLayout(views),
-      sites: all.map(sitePresenter(context)),
+      sites: all.map(sitePresenter(context, whyClosed)),
       blocked_networks: blocked.map((one) => ({
         ...one,
         site: nameOf(one.site_id) ?? one.site_id,
@@ -96,7 +110,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     return outcome;
   }
 
-  app.get('/v1/sites', listed);
+  app.get('/v1/sites', async () => listed(await reportsOf(views.sites().all)));
 
   app.post('/v1/sites', { schema: { body: SiteBody } }, async (request, reply) => {
     const { events } = await change(request, (transaction, at) => createSite(transaction, request.body, at));
@@ -154,7 +168,10 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     return reply.code(204).send();
   });
 
-  app.get('/v1/sites/:id', { schema: { params: SiteParams } }, (request) => shown(request.params.id));
+  app.get('/v1/sites/:id', { schema: { params: SiteParams } }, async ({ params }) => {
+    const site = requireSite(views, params.id);
+    return sitePresenter(context, await reportsOf([site]))(site);
+  });
 
   app.put('/v1/sites/:id', { schema: { params: SiteParams, body: UpdateSiteBody } }, async (request) => {
     function* decide(transaction: Transaction, at: DecisionContext) {

@@ -178,11 +178,9 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
     : judged.fate;
   const isDown = (id: PeerId) =>
     id !== log.origin && agent !== undefined && shownOf(agent.peerSide.observed(id)).state === 'unreachable';
-  // A hub that has lost its LAN still passes traffic on, so only the two ends count.
-  const ofEnds = [ends.entry_id, ...(siteAt(views, traffic.destination)?.gateways ?? [])];
-  const blocked =
-    agent && configured.outcome === 'allowed' ? await blockedGateways(agent, ofEnds) : undefined;
-  const fate = withOutages(configured, (id) => blocked?.get(id) ?? isDown(id));
+  const onTheWay = [...new Set(configured.needs.flatMap(({ gateways }) => gateways))];
+  const whyClosed = agent ? await blockedGateways(agent, onTheWay) : () => undefined;
+  const fate = withOutages(configured, isDown, whyClosed);
   const taking =
     isHere && (await inSlices(serviceFor(views, log.origin, traffic, facts.networks, found), signal));
   const verdict =

@@ -5,7 +5,6 @@ import { pointOf } from '../../../projections/history/episodes.ts';
 import { hostStates } from '../../../projections/history/hearing.ts';
 import { outlineOf } from '../../../projections/history/outline.ts';
 import { problemsIn } from '../../../projections/history/problems.ts';
-import { recordOf } from '../../../projections/history/record.ts';
 import { lasts, overlapOf, stretchOf } from '../../../projections/history/stretches.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { type Collected, collect, type Source } from '../../../projections/verdict/collect.ts';
@@ -20,7 +19,7 @@ import { isoTime } from '../../vocabulary/time/hlc.ts';
 import type { Moment } from '../../vocabulary/time/moment.ts';
 import type { ClusterPast } from '../schemas/past.ts';
 import type { PastContext } from './context.ts';
-import { askMember } from './members.ts';
+import { askMember, type Recovered, recordOfMember } from './members.ts';
 import { FEW_MEMBERS } from './shared-changes.ts';
 
 /** No part of a moment lies in the future. */
@@ -37,6 +36,7 @@ export interface ClusterQuestion {
   readonly scope?: 'cluster' | 'host' | undefined;
   /** Adds the problems as the asked host, or each member, has recorded them. */
   readonly problems?: 'host' | 'all' | undefined;
+  readonly recovered?: readonly Recovered[] | undefined;
 }
 
 const MAX_INCIDENTS = 1_000;
@@ -61,7 +61,7 @@ const momentsOf = ({ since, until }: Readonly<Record<'since' | 'until', string>>
 });
 
 /** A host without a site is a site of its own. */
-function sitesOf({ roster, accounts, since, until }: Collected): Static<typeof ClusterPast>['sites'] {
+export function sitesOf({ roster, accounts, since, until }: Collected): Static<typeof ClusterPast>['sites'] {
   const statesOf = hostStates(roster, accounts);
   const range = { from: Date.parse(since), until: Math.max(Date.parse(since) + 1, Date.parse(until)) };
   const members = new Map(roster.members.map((one) => [one.id, one]));
@@ -126,9 +126,10 @@ async function problemsOf(past: PastContext, collected: Collected, question: Clu
   return members;
 }
 
-export async function clusterHistory(past: PastContext, question: ClusterQuestion) {
-  const { log, views, networks, logOf } = past;
-  const { limit, actor, network } = question;
+/** The members' accounts of the range, and their merge. */
+export async function collectPast(past: PastContext, question: ClusterQuestion) {
+  const { log, views, logOf } = past;
+  const { actor, network, recovered } = question;
   const { signal } = past.history;
   const isOfOneHost = logOf === undefined || question.scope === 'host' || isLimited(views, log.origin);
   const earliest = earliestOf(past, question);
@@ -152,24 +153,30 @@ export async function clusterHistory(past: PastContext, question: ClusterQuestio
       const stretch = stretchOf({ from: range.since, until: range.until });
       // Only changes have an author.
       for (const { id } of actor === undefined ? members.filter((one) => isRead(one.id)) : [])
-        all.set(
-          id,
-          await askMember(past, id, stretch, (one) =>
-            recordOf(one, { ...momentsOf(range), network, networks: id === log.origin ? networks : [] }),
-          ),
-        );
+        all.set(id, await recordOfMember(past, id, stretch, { ...momentsOf(range), network }, recovered));
       return all;
     },
   };
   const collected = await collect(source, { network }, earliest);
-  const merged = merge(collected);
+  return {
+    asked,
+    collected,
+    merged: merge(collected),
+    isOfOneHost,
+    isWhole: asked.since !== isoTime(earliest || -1),
+  };
+}
+
+export async function clusterHistory(past: PastContext, question: ClusterQuestion) {
+  const { limit } = question;
+  const { asked, collected, merged, isOfOneHost, isWhole } = await collectPast(past, question);
   const { incidents, unrouted } = storyOf(collected, merged);
   const timeline = timelineOf(collected, limit, merged);
   return {
-    ...{ peer_id: log.origin, is_of_one_host: isOfOneHost, roster: collected.roster, foci },
+    ...{ peer_id: past.log.origin, is_of_one_host: isOfOneHost, roster: collected.roster, foci: asked.foci },
     ...timeline,
     ...(limit === 0 && { entries: [] }),
-    is_complete: timeline.is_complete && asked.since !== isoTime(earliest || -1),
+    is_complete: timeline.is_complete && isWhole,
     ...{ incidents: incidents.slice(-MAX_INCIDENTS), unrouted: unrouted.slice(-MAX_INCIDENTS) },
     exits: collected.accounts.flatMap(({ hubs }) =>
       (hubs?.uses ?? []).flatMap(({ from: _, until, ...use }) =>

@@ -27,14 +27,29 @@ interface Row {
   readonly window?: readonly [number, number] | undefined;
 }
 
+/** A restore begins a new version of a member's record, and the copy keeps the earlier ones. */
+export interface Version {
+  readonly member: PeerId;
+  /** The number of its last page. By default the newest one. */
+  readonly page?: number | undefined;
+  /** The member had recorded nothing more by this time, ms since the epoch. Null if the copy keeps up with a running agent. */
+  readonly until: number | null;
+  /** The member's damper holds no event back. */
+  readonly isFlushed?: boolean;
+}
+
 const START = '"type":"agent.started"';
 const PAGE = 256;
 
 /** Oldest first. A start of the agent ends every problem, so the pages reach from a start before the range to one after it. */
-function pagesOver(copies: Pick<CopyStore, 'entry' | 'content'>, member: PeerId, { from, until }: Stretch) {
+function pagesOver(
+  copies: Pick<CopyStore, 'entry' | 'content'>,
+  { member, page }: Version,
+  { from, until }: Stretch,
+) {
   const pages: { readonly text: string; readonly state: string; readonly until: number }[] = [];
   let isCut = false;
-  for (let entry = copies.entry(member); entry;) {
+  for (let entry = copies.entry(member, page); entry;) {
     const { text } = copies.content(member, entry.number);
     const hasStart = text.includes(START);
     const parent = entry.parent > 0 ? copies.entry(member, entry.parent) : undefined;
@@ -47,6 +62,18 @@ function pagesOver(copies: Pick<CopyStore, 'entry' | 'content'>, member: PeerId,
     entry = parent;
   }
   return { pages: pages.reverse(), isCut };
+}
+
+/** Oldest first. */
+export function earlierVersions(copies: Pick<CopyStore, 'entry'>, member: PeerId) {
+  const found: (Version & { readonly until: number })[] = [];
+  for (let entry = copies.entry(member); entry && JSON.parse(entry.state).versions > 1;) {
+    const before = copies.entry(member, entry.number - 1);
+    if (before && entry.parent !== before.number)
+      found.unshift({ member, page: before.number, until: before.until });
+    entry = before;
+  }
+  return found;
 }
 
 /** The corrections of the member's clock, without those that the holder's times refute. */
@@ -172,17 +199,15 @@ function readerOf(
   };
 }
 
-/**
- * The changes outside the pages that were read count from the time of their making. So do those that a running agent has not confirmed yet.
- * @param until the member had recorded nothing more by this time, ms since the epoch. Null if the copy keeps up with a running agent
- */
+/** The changes outside the pages that were read count from the time of their making. So do those that a running agent has not confirmed yet. */
 export function readCopy(
   copies: Pick<CopyStore, 'entry' | 'content'>,
-  { member, until }: { readonly member: PeerId; readonly until: number | null },
+  version: Version,
   changes: SharedChanges,
   range: Stretch,
 ): LogReader {
-  const { pages, isCut } = pagesOver(copies, member, range);
+  const { member, until } = version;
+  const { pages, isCut } = pagesOver(copies, version, range);
   const rows: Row[] = [];
   const flapping = createFlappingWatch();
   /** By origin, the numbers of its first and its last change in the pages. */
@@ -229,7 +254,7 @@ export function readCopy(
     reading: bounded(timeOf(one.hlc)),
   });
   // The events that the damper still holds would date the later ones.
-  const damped = isCut ? undefined : flapping.unknownFrom();
+  const damped = isCut || version.isFlushed ? undefined : flapping.unknownFrom();
   const isKnown = (one: Row) =>
     damped === undefined || one.reading <= damped || one.event.stream === 'config';
   return readerOf(

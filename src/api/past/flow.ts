@@ -3,15 +3,20 @@ import type { StoredEvent } from '../../../events/envelope.ts';
 import { entryOf } from '../../../projections/flow/entry.ts';
 import { fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
 import { type Edge, flowPeriods, type Outage } from '../../../projections/flow/periods.ts';
+import { hostStates } from '../../../projections/history/hearing.ts';
 import { changeOf } from '../../../projections/history/outline.ts';
 import { statesOver } from '../../../projections/history/states.ts';
+import { stretchOf } from '../../../projections/history/stretches.ts';
 import type { Question } from '../../../projections/lookup.ts';
+import { storyOf } from '../../../projections/verdict/merge.ts';
 import { inSlices } from '../../scheduling/slices.ts';
+import { closedDirections } from '../../vocabulary/closed-gateway.ts';
+import { problemOf } from '../../vocabulary/problems.ts';
 import { isoTime } from '../../vocabulary/time/hlc.ts';
-import { type ClusterQuestion, clusterHistory } from './cluster.ts';
+import { type ClusterQuestion, collectPast, sitesOf } from './cluster.ts';
 import type { PastContext } from './context.ts';
 
-export interface FlowQuestion extends Pick<ClusterQuestion, 'since' | 'until'> {
+export interface FlowQuestion extends Pick<ClusterQuestion, 'since' | 'until' | 'recovered'> {
   readonly traffic: Question;
   /** The networks that the asked host masquerades now. */
   readonly masqueraded: readonly string[];
@@ -19,19 +24,24 @@ export interface FlowQuestion extends Pick<ClusterQuestion, 'since' | 'until'> {
 
 const MAX_PERIODS = 1_000;
 
-const spanOf = ({ from, until }: Readonly<Record<'from' | 'until', string | null>>) => ({
-  from: from === null ? 0 : Date.parse(from),
-  until: until === null ? Number.POSITIVE_INFINITY : Date.parse(until),
-});
-
 export async function flowHistory(past: PastContext, { traffic, masqueraded, ...range }: FlowQuestion) {
-  const { log, networks, history } = past;
-  const cluster = await clusterHistory(past, { ...range, limit: 0 });
-  const span = { first: Date.parse(cluster.since), last: Date.parse(cluster.until) };
+  const { log, views, networks, history } = past;
+  const { collected, merged, isWhole } = await collectPast(past, { ...range, limit: 0 });
+  const { since, until, roster, accounts } = collected;
+  const span = { first: Date.parse(since), last: Date.parse(until) };
   const attached = networks.map(({ cidr }) => cidr);
+  const gateway = entryOf(views, log.origin, traffic.source, attached);
+  const record =
+    gateway === log.origin
+      ? log
+      : await past.logOf?.(gateway, { from: span.first, until: span.last }, { withAllChanges: true });
 
   const edges: Edge<readonly StoredEvent[]>[] = [];
-  for await (const { fold, ms, events } of statesOver(log, span)) {
+  for await (const { fold, ms, events } of statesOver(
+    log,
+    typeof record === 'object' ? record : undefined,
+    span,
+  )) {
     const entry = entryOf(fold, log.origin, traffic.source, attached);
     const facts = entry === log.origin ? { networks, masqueraded } : NO_FACTS;
     const fate = await inSlices(fateOf(fold, entry, traffic, facts), history.signal);
@@ -39,16 +49,27 @@ export async function flowHistory(past: PastContext, { traffic, masqueraded, ...
       edges.push({ ms, fate, change: events.filter(({ type }) => !type.startsWith('cluster.lock_')) });
   }
 
+  const gateways = new Set<string>(edges.flatMap(({ fate }) => fate.needs.flatMap((one) => one.gateways)));
+  const statesOf = hostStates(roster, accounts);
   const outages: readonly Outage[] = [
-    ...cluster.sites.flatMap(({ gateway_ids, outages }) =>
-      outages.map((one) => ({ ids: gateway_ids, ...spanOf(one) })),
+    ...[...gateways].flatMap((id) =>
+      statesOf(id).flatMap(({ state, cause, from, until: end }) =>
+        state !== 'unknown' && cause !== 'lan' ? { ids: [id], from, until: end } : [],
+      ),
     ),
-    ...cluster.incidents.map((one) => ({
+    ...accounts.flatMap(({ peer_id, conditions }) =>
+      conditions.flatMap((one) => {
+        const [closed, text] = [closedDirections(one), problemOf(one.code).site?.[1] ?? one.text];
+        const time = stretchOf({ from: one.since ?? null, until: one.until });
+        return closed.length > 0 ? { ids: [peer_id], closed, text, ...time } : [];
+      }),
+    ),
+    ...storyOf(collected, merged).incidents.map((one) => ({
       ids: one.services.flatMap(({ id, traffic: fate, partial }) =>
         !partial && (fate === 'refused' || fate === 'direct') ? id : [],
       ),
       text: one.summary,
-      ...spanOf(one),
+      ...stretchOf(one),
     })),
   ];
   const all = flowPeriods(edges, outages, span.last);
@@ -61,14 +82,9 @@ export async function flowHistory(past: PastContext, { traffic, masqueraded, ...
       change: (change && (await inSlices(changeOf(past, change), history.signal))) ?? null,
     });
   }
-  const gateways = new Set<string>(edges.flatMap(({ fate }) => fate.needs.flatMap((one) => one.gateways)));
-  const sites = cluster.sites.filter(({ gateway_ids }) => gateway_ids.some((id) => gateways.has(id)));
+  const sites = sitesOf(collected).filter(({ gateway_ids }) => gateway_ids.some((id) => gateways.has(id)));
   return {
-    ...{ since: cluster.since, until: cluster.until, periods },
-    is_complete:
-      cluster.is_complete &&
-      all.length === shown.length &&
-      sites.every((one) => one.outage_count <= one.outages.length),
+    ...{ since, until, periods, is_complete: isWhole && all.length === shown.length },
     unknown: sites.flatMap(({ name, unknown_ms }) => (unknown_ms > 0 ? { site: name, ms: unknown_ms } : [])),
   };
 }

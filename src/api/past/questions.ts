@@ -1,18 +1,35 @@
 /** The questions about the past that an agent answers in a thread of its own (thread.ts). Each takes and gives plain JSON. */
+
+import { pointOf } from '../../../projections/history/episodes.ts';
 import { problemsIn } from '../../../projections/history/problems.ts';
-import { type RecordQuestion, recordOf } from '../../../projections/history/record.ts';
+import type { RecordQuestion } from '../../../projections/history/record.ts';
 import { inSlices } from '../../scheduling/slices.ts';
+import { ArcticError } from '../../vocabulary/errors.ts';
 import { clusterHistory } from './cluster.ts';
 import type { PastContext } from './context.ts';
 import { flowHistory } from './flow.ts';
+import { recordOfMember } from './members.ts';
 import { resourceHistory } from './resource.ts';
 
 export const QUESTIONS = {
   cluster: clusterHistory,
   resource: resourceHistory,
   flow: flowHistory,
-  record: (past, question: RecordQuestion) =>
-    recordOf({ ...past, nameOf: past.directory.nameOf }, { ...question, networks: past.networks }),
+  async record(
+    past,
+    { peer_id = past.log.origin, ...question }: RecordQuestion & { readonly peer_id?: string | undefined },
+  ) {
+    const [from, until] = [
+      pointOf(past.log, question.since, 'first').ms,
+      pointOf(past.log, question.until, 'last').ms,
+    ];
+    const found = await recordOfMember(past, peer_id, { from, until }, question);
+    if (typeof found === 'object') return found;
+    throw new ArcticError(
+      'NOT_FOUND',
+      `the record of ${past.directory.nameOf(peer_id) ?? peer_id} is not available: ${found}.`,
+    );
+  },
   async problems({ log, views, directory, history }, range: Pick<RecordQuestion, 'since' | 'until'>) {
     const ids = new Map(views.services.list().map(({ id, name }) => [name, id]));
     const problems = problemsIn(log, directory.nameOf, range, (name) => ids.get(name));

@@ -25,12 +25,15 @@ function partyOf({ entity, data }: StoredEvent): string {
   return /^(peer|site|svc|cli|rule|inv)_/.test(String(service_id)) ? String(service_id) : '';
 }
 
-/** @param roster of all time */
+/**
+ * Without a member, the result gives all changes.
+ * @param roster of all time
+ */
 export function sharedChanges(
   log: LogReader,
   views: Views,
   roster: Roster,
-): (member: PeerId) => SharedChanges {
+): (member: PeerId | undefined) => SharedChanges {
   const all = [...log.stored({ stream: 'config' })].flat();
   const chains = Map.groupBy(all, ({ origin }) => origin);
   const changesOf = (events: readonly StoredEvent[], claims: readonly Claim[]): SharedChanges => {
@@ -59,6 +62,7 @@ export function sharedChanges(
     byParty.get(peer)?.flatMap(({ type, data }) => (type === 'peer.site_set' ? Object(data).site_id : [])) ??
     [];
   return (member) => {
+    if (member === undefined) return changesOf(all, log.claims());
     const services = servicesAt.get(member) ?? [];
     const peers = [...new Set([member, ...full, ...services.flatMap(({ ends }) => ends)])];
     const parties = new Set(['', ...peers, ...peers.flatMap(sitesOf), ...services.map(({ id }) => id)]);

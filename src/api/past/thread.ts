@@ -46,7 +46,7 @@ async function contextOf({ present }: ToThread): Promise<PastContext> {
   return {
     ...{ ...own, ...present, history: { ...waypoints, claimsUpTo: log.claims } },
     contested: (event) => contestedFields(views, event),
-    logOf: copiedLogs(own, createCopyStore(db, queries, readOnly), present),
+    ...copiedLogs(own, createCopyStore(db, queries, readOnly), present),
   };
 }
 

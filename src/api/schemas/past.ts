@@ -232,7 +232,10 @@ export const FlowHistory = Type.Object(
         },
         strict,
       ),
-      { description: 'The newest 1,000, oldest first. A change counts from when this host applied it.' },
+      {
+        description:
+          'The newest 1,000, oldest first. A change counts from when the gateway of the client got it.',
+      },
     ),
     is_complete: Type.Boolean({ description: 'False if older periods or outages are left out.' }),
     unknown: Type.Array(Type.Object({ site: Type.String(), ms: Type.Number() }, strict), {

@@ -50,7 +50,7 @@ export const Site = Type.Object(
       ],
       {
         description:
-          '`not_connected`: there is no hub. `unreachable`: no gateway responds, or this host cannot carry traffic to the site.',
+          '`not_connected`: there is no hub. `unreachable`: no gateway responds, the gateway cannot deliver to its LAN, or this host cannot carry traffic to the site.',
       },
     ),
     services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {

@@ -1,3 +1,4 @@
+import { subjectFor } from '../../vocabulary/closed-gateway.ts';
 import { asOperator, asRoot, step } from '../../vocabulary/remedy.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { Condition, Instance } from '../contract.ts';
@@ -35,14 +36,26 @@ export const FIREWALL_OBSTRUCTS: Condition = {
   severity: 'warning',
   area: 'kernel',
   summary:
-    "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables.",
+    "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables. The agent reports it as 'critical' while no client gets in or out.",
   symptoms: ['Traffic is not being routed', 'Connection timeout'],
-  detect: ({ kernel }) =>
-    kernel?.obstacles.map((one) => ({
-      subject: `${one.table} ${one.chain}`,
-      text: obstacleText(one),
-      steps: one.steps,
-    })),
+  detect({ kernel }) {
+    const { obstacles, closed } = kernel ?? {};
+    if (obstacles === undefined || closed === undefined)
+      return obstacles?.map((one) => ({
+        subject: `${one.table} ${one.chain}`,
+        text: obstacleText(one),
+        steps: one.steps,
+      }));
+    const isOneWay = closed.includes('outward') !== closed.includes('inward');
+    return [
+      {
+        subject: subjectFor(closed),
+        severity: isOneWay ? 'warning' : 'critical',
+        text: obstacles.map(obstacleText).join(' Also, '),
+        steps: obstacles.flatMap(({ steps }) => steps),
+      },
+    ];
+  },
 };
 
 export const INTERNET_BLOCKED: Condition = {

@@ -137,11 +137,16 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
       text: `service ${service.name} rejects new connections, because on_failure is reject: ${why}.`,
       steps: [
         endStop(isExitDown),
-        changeService(
-          service,
-          'If the servers are reachable without Arctic, as public addresses are, you can send the connections unencrypted meanwhile.',
-          `arctic services update ${service.id} --on-failure direct${service.avoidsStandby ? ' --standby' : ''}`,
-        ),
+        // The networks of a site are not reachable without Arctic, so a bypass would only leak.
+        ...(service.connectsSites
+          ? []
+          : [
+              changeService(
+                service,
+                'If the servers are reachable without Arctic, as public addresses are, you can send the connections unencrypted meanwhile.',
+                `arctic services update ${service.id} --on-failure direct${service.avoidsStandby ? ' --standby' : ''}`,
+              ),
+            ]),
       ],
     })),
   },

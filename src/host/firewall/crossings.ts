@@ -3,6 +3,7 @@
 import type { Link } from '../../kernel/contract.ts';
 import { addressBits, type Bits, varying } from '../../kernel/rule-walk/bits.ts';
 import { type Device, newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
+import type { Direction } from '../../vocabulary/closed-gateway.ts';
 import { isWithin, overlaps } from '../../vocabulary/net/route-choice.ts';
 import { type CarriedRoute, endOf, sampleOf, TUNNEL } from './traffic.ts';
 
@@ -16,7 +17,7 @@ export interface Lan {
 
 export interface Crossing {
   /** `outward`: from a LAN into a tunnel. `inward`: the reverse. `transit`: from one tunnel to another. */
-  readonly direction: 'outward' | 'inward' | 'transit';
+  readonly direction: Direction;
   readonly route: CarriedRoute;
   readonly arrival: Interface;
   readonly departure: Interface;

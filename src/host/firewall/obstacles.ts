@@ -9,6 +9,7 @@ import { newPacket, type Packet } from '../../kernel/rule-walk/packet.ts';
 import { inTurn, walk } from '../../kernel/rule-walk/walk.ts';
 import { PRIORITY } from '../../rules/hooks.ts';
 import { MARK } from '../../rules/state.ts';
+import type { Direction } from '../../vocabulary/closed-gateway.ts';
 import { type Crossing, firstPacket, type Lan } from './crossings.ts';
 import { namesTunnels, programOf, ruleName, tableName } from './names.ts';
 import type { Openings } from './openings.ts';
@@ -206,7 +207,7 @@ function obstaclesOfTable(whole: Host, table: NftTable, gateway: Gateway) {
   return { obstacles, directions: forwarded.map(({ crossing }) => crossing.direction) };
 }
 
-/** `stopsClients`: no client's TCP gets out, or none gets in. On a hub without a LAN, none gets through. */
+/** `closed`: the directions in which no client's TCP passes. A hub with an open LAN may keep its branches apart on purpose. */
 export function findObstacles(host: Host, gateway: Gateway) {
   const { crossings, applies } = gateway;
   // Table by table, so that one firewall does not hide the next.
@@ -230,13 +231,14 @@ export function findObstacles(host: Host, gateway: Gateway) {
     refusalOf(going('outward'), (one) => follow(host, one, applies, extent)) !== undefined;
   // An input rule for the host's own SSH also lets carried SSH pass. That does not count if the other protocols are blocked, too.
   const extent = !applies && isRefused(walkForward, 'one') ? 'one' : 'all';
-  const stopsClients =
-    obstacles.length > 0 &&
-    (isRefused(walkInput, extent) ||
-      isClosed('outward') ||
-      isClosed('inward') ||
-      (going('transit').length === crossings.length && isClosed('transit')));
-  return { obstacles, stopsClients };
+  const ends = [
+    ...(isRefused(walkInput, extent) || isClosed('outward') ? (['outward'] as const) : []),
+    ...(isClosed('inward') ? (['inward'] as const) : []),
+  ];
+  const isOnlyHub = going('transit').length === crossings.length;
+  const transit = (ends.length > 0 || isOnlyHub) && isClosed('transit') ? (['transit'] as const) : [];
+  const closed: readonly Direction[] = obstacles.length > 0 ? [...ends, ...transit] : [];
+  return { obstacles, closed };
 }
 
 /** The interfaces of a site's networks on which no TCP gets out or in. One that was added after setup has no rules yet. */

@@ -5,6 +5,7 @@ import { networkOf } from '../../kernel/rt/cidr.ts';
 import { addressOf } from '../../reconcilers/network/addresses.ts';
 import { TABLE } from '../../rules/capture/table.ts';
 import { routeOfKey } from '../../rules/shared/select.ts';
+import type { Direction } from '../../vocabulary/closed-gateway.ts';
 import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import { isOwnLink } from '../snapshot.ts';
 import { crossingsOf, type Lan } from './crossings.ts';
@@ -51,8 +52,8 @@ export interface Survey
     Pick<Facts, 'bypassedRules' | 'closedLans' | 'offloadingRules' | 'missedTranslations' | 'ownPorts'>
   > {
   readonly kernel: Pick<KernelFacts, 'closedInputs' | 'obstacles'>;
-  /** The obstacles leave no way for a client's TCP. */
-  readonly stopsClients: boolean;
+  /** The obstacles leave no way for a client's TCP in these directions. */
+  readonly closed: readonly Direction[];
   /** The remedies have a placeholder for these interfaces. */
   readonly undecidedLans: readonly string[];
   /** The remedies leave these interfaces closed. */
@@ -146,7 +147,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
   const listening = [...new Map(servers.map((one) => [`${one.protocol} ${one.port}`, one])).values()];
   return firewall((host) => {
     const openings = openingsOf(host, lans, crossings, options.chosenLans);
-    const { obstacles, stopsClients } = findObstacles(host, {
+    const { obstacles, closed } = findObstacles(host, {
       name,
       applies,
       routes: expected,
@@ -161,7 +162,7 @@ export async function surveyFirewall(options: SurveyOptions, deps: FirewallDeps)
     ];
     return {
       kernel: { closedInputs: configuration?.onlyDials ? [] : closedInputs(host, ports, peers), obstacles },
-      stopsClients,
+      closed,
       undecidedLans: openings.undecided,
       isolatedLans: openings.closed,
       bypassedRules: applies ? [] : skippedRules(host, skipping),

@@ -57,22 +57,23 @@ t.test('a rule for guests is skipped with skip, and no fault with apply', async 
 t.test('obstacles, and whether they stop every client', async (t) => {
   const closed = `policy drop; ${ESTABLISHED}`;
   const [tunnels, captured] = ['traffic of tunnels', 'captured connections'];
+  const both = ['outward', 'inward'];
   for (const [hook, rules, applies, refuses, stops] of [
-    ['forward', closed, true, [tunnels], true],
-    ['forward', closed, false, [tunnels], false],
-    ['forward', `${closed}; tcp dport 80 accept`, true, [tunnels], false],
-    ['forward', `${closed}; iifname lan0 accept`, true, [tunnels], true],
-    ['forward', `${closed}; iifname lan0 oifname "arctun*" tcp dport 443 accept`, true, [], false],
-    ['forward', 'ip daddr 10.2.0.0/24 drop', true, [], false],
-    ['forward', 'iifname "arctun*" drop; oifname "arctun*" drop', true, [tunnels], true],
-    ['input', `${closed}; iif lo accept`, true, [], false],
-    ['input', `${closed}; iif lo accept`, false, [captured], true],
-    ['input', closed, true, [captured], true],
+    ['forward', closed, true, [tunnels], both],
+    ['forward', closed, false, [tunnels], []],
+    ['forward', `${closed}; tcp dport 80 accept`, true, [tunnels], []],
+    ['forward', `${closed}; iifname lan0 accept`, true, [tunnels], ['inward']],
+    ['forward', `${closed}; iifname lan0 oifname "arctun*" tcp dport 443 accept`, true, [], []],
+    ['forward', 'ip daddr 10.2.0.0/24 drop', true, [], []],
+    ['forward', 'iifname "arctun*" drop; oifname "arctun*" drop', true, [tunnels], both],
+    ['input', `${closed}; iif lo accept`, true, [], []],
+    ['input', `${closed}; iif lo accept`, false, [captured], ['outward']],
+    ['input', closed, true, [captured], ['outward']],
   ] as const) {
     await load(hook, rules);
-    const { kernel: found, stopsClients } = await look({ appliesForwardRules: applies });
+    const { kernel: found, closed: directions } = await look({ appliesForwardRules: applies });
     t.strictSame(
-      [found.obstacles.map((one) => one.refuses), stopsClients],
+      [found.obstacles.map((one) => one.refuses), directions],
       [refuses, stops],
       `${hook}: ${rules}, ${applies ? 'apply' : 'skip'}`,
     );
@@ -82,8 +83,8 @@ t.test('obstacles, and whether they stop every client', async (t) => {
 t.test('a hub without a LAN needs the way between the tunnels', async (t) => {
   await load('forward', `policy drop; ${ESTABLISHED}`);
   const hub = { siteNetworks: [], routes: [] };
-  const { kernel: found, stopsClients } = await look(hub);
-  t.ok(stopsClients);
+  const { kernel: found, closed } = await look(hub);
+  t.strictSame(closed, ['transit']);
   t.notMatch(commandOf(found.obstacles[0]), /wan0|lan0/);
   await sh(commandOf(found.obstacles[0]));
   t.strictSame((await look(hub)).kernel.obstacles, []);

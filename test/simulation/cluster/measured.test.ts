@@ -48,7 +48,8 @@ async function stage(cluster, seed: number, directory: string) {
         source_peer,
         opened.effective_at ?? opened.time,
       ]),
-      live: JSON.parse((await cluster.request('dr', 'GET', path)).text).sites,
+      atStandby: JSON.parse((await cluster.request('dr', 'GET', path)).text).sites,
+      atHub: JSON.parse((await cluster.request('hq', 'GET', path)).text).sites,
     };
   }
 
@@ -81,13 +82,24 @@ async function stage(cluster, seed: number, directory: string) {
   await acts.start('hq');
   await sleep(90_000);
   const witnessed = workloads.map((one) => ({ name: one.name, ...cluster.witnessed(one) }));
-  return { outages, from, until, before, after: await report('after', from, until), witnessed };
+  const after = await report('after', from, until);
+
+  // The asked host gets this rule half a minute after the client's gateway.
+  const start = await ended('hq', 'stop')();
+  await sleep(10_000);
+  await at('dr', 'access deny --from paris --to rome --ports 9 --yes');
+  const deniedAt = now();
+  await sleep(30_000).then(start);
+  await sleep(45_000);
+  const flow = await at('hq', `which 10.91.3.10 --from 10.91.2.10 --port 9 --since ${iso(until)} --json`);
+  const denial = JSON.parse(flow).periods.find(({ outcome }) => outcome === 'denied');
+  return { outages, from, until, before, after, witnessed, lateMs: Date.parse(denial.from) - deniedAt };
 }
 
 for (const seed of seeds('1'))
   await t.test(`seed ${seed}`, async (t) => {
     const directory = temporaryDirectory(t);
-    const { outages, from, until, before, after, witnessed } = await withSimulatedCluster(
+    const { outages, from, until, before, after, witnessed, lateMs } = await withSimulatedCluster(
       LAYOUT_PLAN,
       seed,
       (cluster) => stage(cluster, seed, directory),
@@ -106,7 +118,8 @@ for (const seed of seeds('1'))
       for (const [source, rows] of Object.entries({
         report: before.sites,
         restored: after.sites,
-        live: after.live,
+        'history of the standby': after.atStandby,
+        'history of the restored hub': after.atHub,
       })) {
         const {
           outages: times,
@@ -116,8 +129,7 @@ for (const seed of seeds('1'))
           unknown_ms,
         } = rows.find(({ name }) => name === site);
         t.equal(outage_count, own.length, `${source}: the outages of ${site}`);
-        // Only the report reads the time that a restore has lost from the earlier version of a copy.
-        if (source !== 'live') t.equal(unknown_ms, 0, `${source}: no time of ${site} is unknown`);
+        t.equal(unknown_ms, 0, `${source}: no time of ${site} is unknown`);
         for (const ms of [down_ms, down_ms + possibly_down_ms])
           t.ok(
             Math.abs(ms - truth) <= ACCURACY_MS * own.length,
@@ -147,6 +159,7 @@ for (const seed of seeds('1'))
       before.rules.filter(({ withdrawn }) => withdrawn?.reason === 'done').length,
       ROUNDS * FAULTS.length,
     );
-    for (const part of ['sites', 'readable', 'matrix', 'rules', 'routes', 'access'])
+    t.ok(Math.abs(lateMs) <= ACCURACY_MS, `which dates a rule ${lateMs} ms after it took effect`);
+    for (const part of ['sites', 'readable', 'matrix', 'rules', 'routes', 'access', 'atStandby', 'atHub'])
       t.strictSame(after[part], before[part], `the restore has changed nothing in ${part}`);
   });

@@ -88,6 +88,19 @@ t.test('a site is down without its LAN, and a pair only if no gateway can serve 
   );
 });
 
+t.test('a site is down while its firewall passes no client', async (t) => {
+  const closed = (subject: string, severity: string, times = 1) => ({
+    a: { conditions: [{ ...lan(100, 140), code: 'host-firewall-obstructs', subject, severity, times }] },
+  });
+  t.strictSame(ofAll(closed('outward inward', 'critical')), [{}, { down: 40 }, {}]);
+  t.strictSame(ofAll(closed('inward', 'warning')), [{}, {}, {}], 'its own clients still work');
+  t.strictSame(
+    figures(closed('outward inward', 'critical', 3), ['a']),
+    { possibly_down: 40 },
+    'it has flapped',
+  );
+});
+
 t.test('a short outage is not rounded away', async (t) => {
   t.strictSame(
     [percentText(1e10 - 1, 1e10), percentText(7, 7), percentText(29, 100)],

@@ -1,14 +1,13 @@
-/** A restore takes a stretch out of a member's log. A full member's copy still has it, signed, so the report reads that stretch there. */
-import type { LogReader } from '../../events/log/contract.ts';
-import { lostTimes } from '../../events/time/refetched.ts';
-import { lasts, overlapOf, type Stretch, stretchOf, without } from '../../projections/history/stretches.ts';
-import type { HostRecord } from '../../projections/verdict/collect.ts';
-import type { Span } from '../../projections/verdict/spans.ts';
+/** A restore takes a stretch out of a member's log. A full member's copy still has it, signed, so the history reads that stretch there. */
+
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import type { HostRecord } from '../verdict/collect.ts';
+import type { Span } from '../verdict/spans.ts';
+import { lasts, overlapOf, type Stretch, stretchOf, without } from './stretches.ts';
 
 /** The part of a lost time that a version of the record covers. Undefined if that version does not end in such a time. */
-export function recoveredBy(present: LogReader, end: number): Stretch | undefined {
-  const lost = lostTimes(present).findLast(({ from, until }) => from < end && end <= until);
+export function recoveredBy(losses: readonly Stretch[], end: number): Stretch | undefined {
+  const lost = losses.findLast(({ from, until }) => from < end && end <= until);
   return lost && { from: lost.from, until: end };
 }
 
