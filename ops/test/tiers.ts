@@ -40,6 +40,7 @@ const SLOW = [
   'kernel/iptun/queues',
   'kernel/iptun/reconciler',
   'kernel/iptun/uplinks',
+  'kernel/kcp/homes',
   'kernel/kcp/narrow-path',
   'kernel/kcp/native-relay',
   'kernel/kcp/ports',

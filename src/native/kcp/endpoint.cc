@@ -31,11 +31,13 @@ Endpoint::~Endpoint() {
 }
 
 void Endpoint::Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us) {
-  if (length == 0) return;
+  if (length < kHeader || length > kMostDatagram) return;
   if (bytes[0] == static_cast<uint8_t>(Type::kHello)) {
     OnHello(bytes, length, from, socket);
     return;
   }
+  // The kernel steers the datagrams that it has joined by the first one.
+  if (!IsHere(ThreadOf(Load32(bytes + 4), threads_), bytes, length, from, socket)) return;
   if (bytes[0] == static_cast<uint8_t>(Type::kWelcome)) {
     OnWelcome(bytes, length, from, socket);
     return;
@@ -87,6 +89,7 @@ void Endpoint::OnHello(const uint8_t* bytes, size_t length, UdpPath from, int so
   // The dialer is the initiator of the session when this host is not.
   const bool initiator = !session->initiator;
   if (session->retired || !ProveHello(bytes, session->key, initiator)) return;
+  if (!IsHere(owner_->HomeOf(session->peer), bytes, length, from, socket)) return;
   const Id path{session->peer, path::Turned(hello.path)};
   size_t waiting = 0;
   for (auto& [name, line] : lines_) {
@@ -242,7 +245,8 @@ uint32_t Endpoint::FreshName() {
   for (;;) {
     uint32_t name = 0;
     RAND_bytes(reinterpret_cast<uint8_t*>(&name), sizeof name);
-    if (name == 0 || lines_.count(name) > 0) continue;
+    name += static_cast<uint32_t>(thread_ - ThreadOf(name, threads_));
+    if (name == 0 || ThreadOf(name, threads_) != thread_ || lines_.count(name) > 0) continue;
     const bool dialed = std::any_of(dials_.begin(), dials_.end(), [name](const auto& one) { return one.second->name == name; });
     if (!dialed) return name;
   }
@@ -372,6 +376,7 @@ void Endpoint::Begin(Dial* dial) {
   dial->name = FreshName();
   RAND_bytes(dial->nonce.data(), static_cast<int>(dial->nonce.size()));
   RAND_bytes(reinterpret_cast<uint8_t*>(&dial->token), sizeof dial->token);
+  dial->token = uint64_t{FreshName()} << 32 | dial->token >> 32;
   Hello hello;
   hello.association = dial->name;
   hello.session = dial->session->id;

@@ -1,4 +1,4 @@
-// The UDP sockets, the handshakes and the associations behind them. Belongs to the relay's first thread.
+// The UDP sockets, the handshakes and the associations behind them. Each thread of the relay has one for its own peers.
 #pragma once
 
 #include <netinet/in.h>
@@ -58,6 +58,12 @@ struct Route {
   std::shared_ptr<line::Ledger> ledger;
 };
 
+// A datagram that has reached another thread than its peer's.
+struct Misdirected {
+  std::vector<uint8_t> bytes;
+  UdpPath from;
+};
+
 // The relay as the endpoint needs it.
 class Owner {
  public:
@@ -65,6 +71,10 @@ class Owner {
   // Null when it is not known (yet); with `ask` it then finds out.
   virtual std::shared_ptr<Session> FindSession(const SessionId& id, bool ask) = 0;
   virtual Route RouteOf(const Id& path) = 0;
+  // The thread that has the peer's lines.
+  virtual size_t HomeOf(const std::string& peer) = 0;
+  // Gives it to that thread's Take, or drops it.
+  virtual void Forward(size_t thread, Misdirected datagram) = 0;
   // Advances the endpoint's clock.
   virtual void ReadClock() = 0;
   // The association this host dials has come up.
@@ -81,7 +91,8 @@ class Owner {
 
 class Endpoint {
  public:
-  Endpoint(Timers* timers, const int64_t* now_us, Owner* owner) : timers_(timers), now_us_(now_us), owner_(owner) {}
+  Endpoint(size_t thread, size_t threads, Timers* timers, const int64_t* now_us, Owner* owner)
+      : thread_(thread), threads_(threads), timers_(timers), now_us_(now_us), owner_(owner) {}
   // Says goodbye on every line.
   ~Endpoint();
   Endpoint(const Endpoint&) = delete;
@@ -93,8 +104,7 @@ class Endpoint {
     handshake_us_ = handshake_us;
     most_handshakes_ = most_handshakes;
   }
-  // 0 or errno.
-  int Listen(uint16_t port, int mark, Ports::Watcher watcher);
+  void Listen(Listeners* listeners, Ports::Watcher watcher) { ports_.Listen(listeners, thread_, std::move(watcher)); }
   // Closes the sockets that are no longer needed. Call it now and then.
   void Trim() {
     ports_.Trim(*now_us_, [this](const Id& path) { return dials_.count(path) > 0; });
@@ -108,6 +118,7 @@ class Endpoint {
   };
   // At most a fair share of what is there.
   Taken Read(int socket);
+  void Take(Misdirected datagram);
   // Sends what has come together since.
   void Flush();
 
@@ -162,6 +173,10 @@ class Endpoint {
   static constexpr size_t kMostPendingOfOne = 4;
 
   void Datagram(uint8_t* bytes, size_t length, const UdpPath& from, int socket, int64_t waited_us);
+  // False, and the datagram is on its way, unless `home` is this thread.
+  bool IsHere(size_t home, const uint8_t* bytes, size_t length, const UdpPath& from, int socket);
+  // Tells the owner of the lines that have had datagrams. Answers Taken::patience_us.
+  int64_t ReportHeard();
   void OnHello(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   void OnKnock(const uint8_t* bytes, size_t length, UdpPath from, int socket);
   void OnWelcome(const uint8_t* bytes, size_t length, UdpPath from, int socket);
@@ -191,6 +206,7 @@ class Endpoint {
   int SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, size_t length, bool spare);
   void Follow(Line* line, const UdpPath& from, int socket);
 
+  const size_t thread_, threads_;
   Timers* timers_;
   const int64_t* now_us_;
   Owner* owner_;

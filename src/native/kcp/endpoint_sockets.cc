@@ -19,11 +19,6 @@ constexpr size_t kMostSegments = 45;
 
 }  // namespace
 
-int Endpoint::Listen(uint16_t port, int mark, Ports::Watcher watcher) {
-  buffers_.resize(static_cast<size_t>(kBatch) * kBuffer);
-  return ports_.Listen(port, mark, std::move(watcher));
-}
-
 void Endpoint::Follow(Line* line, const UdpPath& from, int socket) {
   line->path.Follow(from, socket);
   if (std::exchange(line->heard_on, socket) == socket) return;
@@ -48,6 +43,7 @@ int Endpoint::SendOn(const Id& path, const UdpName& to, const uint8_t* bytes, si
 Endpoint::Taken Endpoint::Read(int socket) {
   // Its last line may end meanwhile.
   const Socket held = ports_.SpareOf(socket);
+  buffers_.resize(static_cast<size_t>(kBatch) * kBuffer);
   mmsghdr messages[kBatch];
   UdpEnvelope envelopes[kBatch];
   const auto buffer = [this](int i) { return buffers_.data() + static_cast<size_t>(i) * kBuffer; };
@@ -79,6 +75,25 @@ Endpoint::Taken Endpoint::Read(int socket) {
       break;
     }
   }
+  result.patience_us = ReportHeard();
+  return result;
+}
+
+// A spare port belongs to one path, so nothing that arrives there is another thread's.
+bool Endpoint::IsHere(size_t home, const uint8_t* bytes, size_t length, const UdpPath& from, int socket) {
+  if (home == thread_) return true;
+  if (ports_.SpareOf(socket) == nullptr) owner_->Forward(home, {{bytes, bytes + length}, from});
+  return false;
+}
+
+void Endpoint::Take(Misdirected datagram) {
+  const int socket = ports_.ListenerFor(UdpName::Of(datagram.from.remote));
+  if (socket >= 0) Datagram(datagram.bytes.data(), datagram.bytes.size(), datagram.from, socket, 0);
+  ReportHeard();
+}
+
+int64_t Endpoint::ReportHeard() {
+  int64_t patience_us = 0;
   std::vector<Line*> heard;
   heard.swap(heard_);
   for (Line* line : heard) {
@@ -88,10 +103,10 @@ Endpoint::Taken Endpoint::Read(int socket) {
       continue;
     }
     const int64_t patience = std::min(kMostPatienceUs, line->association->allowance().base_rtt_us / 64);
-    result.patience_us = result.patience_us == 0 ? patience : std::min(result.patience_us, patience);
+    patience_us = patience_us == 0 ? patience : std::min(patience_us, patience);
     owner_->OnStreams(line);
   }
-  return result;
+  return patience_us;
 }
 
 void Endpoint::SendBatch(Line* line) {

@@ -1,8 +1,11 @@
 #include "ports.h"
 
+#include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
+
+#include "datagram.h"
 
 namespace arctic::kcp {
 namespace {
@@ -45,32 +48,61 @@ int OpenSocket(bool ipv6, uint16_t port, int mark, bool read) {
   return -error;
 }
 
-// All datagrams for the port go to its first socket. Otherwise that socket keeps the port to itself, and also sends for all
-// paths.
-void ReceiveAll(int fd) {
-  sock_filter first = BPF_STMT(BPF_RET | BPF_K, 0);
-  const sock_fprog program{1, &first};
-  if (setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) < 0) SetInt(fd, SOL_SOCKET, SO_REUSEPORT, 0);
+// ThreadOf for the kernel. A HELLO has no name of this host yet, and goes to the first thread.
+bool Steer(int fd, size_t threads) {
+  sock_filter steps[] = {
+      BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 0), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, static_cast<uint8_t>(Type::kHello), 3, 0),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 4), BPF_STMT(BPF_ALU | BPF_MOD | BPF_K, static_cast<uint32_t>(threads)),
+      BPF_STMT(BPF_RET | BPF_A, 0),          BPF_STMT(BPF_RET | BPF_K, 0),
+  };
+  const sock_fprog program{std::size(steps), steps};
+  return setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) == 0;
+}
+
+// 0 or errno. Where the kernel cannot steer, the first socket keeps the port to itself, and serves all threads and paths.
+int OpenFamily(bool ipv6, uint16_t port, int mark, size_t threads, std::vector<int>* fds) {
+  const int first = OpenSocket(ipv6, port, mark, true);
+  if (first < 0) return -first;
+  const bool steers = Steer(first, threads);
+  if (!steers) SetInt(first, SOL_SOCKET, SO_REUSEPORT, 0);
+  for (fds->push_back(first); fds->size() < threads;) {
+    const int fd = steers ? OpenSocket(ipv6, port, mark, true) : fcntl(first, F_DUPFD_CLOEXEC, 3);
+    if (fd < 0) {
+      const int error = steers ? -fd : errno;
+      for (const int opened : std::exchange(*fds, {})) close(opened);
+      return error;
+    }
+    fds->push_back(fd);
+  }
+  return 0;
 }
 
 }  // namespace
 
-int Ports::Listen(uint16_t port, int mark, Watcher watcher) {
-  port_ = port;
-  mark_ = mark;
-  watcher_ = std::move(watcher);
-  int error = 0;
+Listeners::Listeners(uint16_t port, int mark, size_t threads) : port(port), mark(mark) {
   for (const bool ipv6 : {false, true}) {
-    const int fd = OpenSocket(ipv6, port, mark, true);
-    if (fd >= 0) {
-      ReceiveAll(fd);
-      listeners_[ipv6] = Own(fd, true);
-    } else if (!ipv6 || (fd != -EAFNOSUPPORT && fd != -EADDRNOTAVAIL)) {
-      // A host without IPv6 does without.
-      error = -fd;
+    const int failed = OpenFamily(ipv6, port, mark, threads, &fds[ipv6]);
+    // A host without IPv6 does without.
+    if (failed != 0 && !(ipv6 && (failed == EAFNOSUPPORT || failed == EADDRNOTAVAIL))) error = failed;
+  }
+}
+
+Listeners::~Listeners() {
+  for (const std::vector<int>& family : fds) {
+    for (const int fd : family) {
+      if (fd >= 0) close(fd);
     }
   }
-  return error;
+}
+
+void Ports::Listen(Listeners* listeners, size_t thread, Watcher watcher) {
+  port_ = listeners->port;
+  mark_ = listeners->mark;
+  watcher_ = std::move(watcher);
+  for (const size_t family : {0, 1}) {
+    std::vector<int>& fds = listeners->fds[family];
+    if (!fds.empty()) listeners_[family] = Own(std::exchange(fds[thread], -1), true);
+  }
 }
 
 Socket Ports::Own(int fd, bool watched) {

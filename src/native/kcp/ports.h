@@ -1,14 +1,17 @@
-// The UDP sockets of KCP. All datagrams for the relay's port arrive on one listener for each family. Each path sends from that
-// port with a socket of its own, because Linux charges a queued packet to its socket: a stalled modem would fill a common one.
+// The UDP sockets of KCP. Each thread has a listener for each family, and the kernel chooses among them by the association that a
+// datagram names. Each path sends from the relay's port with a socket of its own, because Linux charges a queued packet to its
+// socket: a stalled modem would fill a common one.
 //
 // A NAT may keep a dead translation for as long as packets use it. So a silent path also tries a spare socket, with a random
 // port.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
 #include <unordered_map>
+#include <vector>
 
 #include "../base/udp_path.h"
 #include "../path/number.h"
@@ -19,13 +22,34 @@ namespace arctic::kcp {
 // Open for as long as a path or a line holds it.
 using Socket = std::shared_ptr<const int>;
 
+// The listeners of all threads. The kernel numbers the sockets of a port as they are bound, so one thread opens them all.
+struct Listeners {
+  Listeners(uint16_t port, int mark, size_t threads);
+  // Closes those that no thread has taken.
+  ~Listeners();
+  Listeners(const Listeners&) = delete;
+  Listeners& operator=(const Listeners&) = delete;
+
+  const uint16_t port;
+  const int mark;
+  // 0 or errno.
+  int error = 0;
+  // By family and thread. A family that has failed has none.
+  std::array<std::vector<int>, 2> fds;
+};
+
+// The thread whose listener gets a datagram with this name of an association, or a knock whose token begins with it.
+constexpr size_t ThreadOf(uint32_t name, size_t threads) { return name % threads; }
+
 class Ports {
  public:
   // Called with true for each socket that has to be read, and with false before it is closed.
   using Watcher = std::function<void(int fd, bool watched)>;
 
-  // 0 or errno.
-  int Listen(uint16_t port, int mark, Watcher watcher);
+  // Takes the listeners of this thread.
+  void Listen(Listeners* listeners, size_t thread, Watcher watcher);
+  // The listener that a datagram from there would have reached; -1 without one.
+  int ListenerFor(const UdpName& from) const { return Has(from) ? *listeners_[IndexOf(from)] : -1; }
   bool Has(const UdpName& to) const { return listeners_[IndexOf(to)] != nullptr; }
   // The path's socket on the relay's port.
   Socket Usual(const path::Id& path, const UdpName& to);

@@ -21,7 +21,7 @@ Loop::Loop(size_t index, Shared& shared)
     : shared_(shared),
       thread_(index, shared.counters, shared.events),
       lines_(
-          thread_, directory_, links_, flows_, [this](Peer* peer) { entry_.Redirect(peer); },
+          thread_, directory_, links_, flows_, shared.mail, [this](Peer* peer) { entry_.Redirect(peer); },
           [this](const path::Id& path, uint64_t token) { callbacks_.AskForKnock(path, token); }),
       listeners_(thread_, [this](const SharedListener& listener, int fd, const sockaddr_storage& from) {
         if (listener.captured) return entry_.Accept(fd, from, listener.port);
@@ -77,16 +77,28 @@ void Loop::OnTurn(Pollable* one) {
   if (one->kind == Pollable::Kind::kDatagrams) lines_.OnDatagrams(static_cast<DatagramSocket*>(one));
 }
 
+// Any event or timer may end the idle time, so the beat looks as soon as a busy thread's would. A thread that only keeps
+// associations alive looks while it is awake for them, so that dividing the peers adds no wake-ups.
+void Loop::WatchIdleness() {
+  if (!thread_.idle() || beat_at_ == thread_.now() || beat_at_ == 0) return;
+  if (IsEmpty() && mailed_at_ < beat_at_ && !lines_.has_doubts()) {
+    if (thread_.now() - beat_at_ < path::kBeatUs) return;
+    Beat();
+    return lines_.Flush();
+  }
+  beat_at_ = 0;
+  thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
+}
+
 void Loop::OnRoundEnd() {
   lines_.Flush();
   thread_.usage().Commit();
   // The other threads may be gone.
   if (quit_) return;
-  // Any event or timer may end the idle time, so the beat looks as soon as a busy thread's would.
-  if (thread_.idle() && beat_at_ != thread_.now() && std::exchange(beat_at_, 0) != 0)
-    thread_.After(&beating_, path::kBeatUs, [this] { Beat(); });
+  WatchIdleness();
   if (congestion_.TakeBulk()) pacing_.Wake();
   pool_.Exchange();
+  entry_.Exchange();
   resumption_.Exchange();
   for (const Balancer::Move& move : balancer_.Plan()) {
     const bool moved = shared_.mail.Move(MovedLink{move.link}, thread_.index(), move.to, [&] { flows_.Detach(move.link); });
@@ -240,6 +252,9 @@ void Loop::ReadMail() {
   const Overloaded read{
       [this](std::shared_ptr<const Order>& order) { Obey(*order); },
       [this](Captured& captured) { entry_.OnForwarded(std::move(captured)); },
+      [this](std::shared_ptr<Syn>& syn) { entry_.OnSyn(std::move(*syn)); },
+      [this](kcp::Misdirected& datagram) { lines_.OnForwarded(std::move(datagram)); },
+      [this](LineWanted& wanted) { lines_.OnWanted(wanted); },
       [this](ApiLink& link) { links_.Accept(link.socket.Release(), link.from, link.head); },
       [this](MovedLink& moved) { Adopt(moved.link); },
       [this](LinkWanted& wanted) { pool_.OnWanted(directory_.PathOf(wanted.path)); },
@@ -247,12 +262,13 @@ void Loop::ReadMail() {
       [this](MovedFlow& moved) {
         thread_.ReadClock();
         Adopt(moved.flow, directory_.PeerOf(moved.peer));
-        resumption_.OnArrived(moved.flow);
+        moved.flow->side == Side::kEntry ? entry_.Lease(moved.flow) : resumption_.OnArrived(moved.flow);
       },
       [this](FlowNews& news) { resumption_.OnNews(news); },
       [this](CallNews& news) { callbacks_.OnNews(news); },
       [this](std::unique_ptr<Inheritance>& inheritance) { Inherit(*inheritance); },
   };
+  mailed_at_ = thread_.now();
   for (Letter& letter : shared_.mail.Take(thread_.index())) std::visit(read, letter);
 }
 
@@ -272,8 +288,8 @@ void Loop::Obey(const Order& order) {
         }
         listeners_.Add(listener);
       },
-      [this](const ListenDatagrams& listen) { lines_.Listen(listen); },
-      [this](const ListenSyns& listen) { entry_.Listen(listen); },
+      [this](const SharedDatagrams& listeners) { lines_.Listen(listeners.get()); },
+      [this](const SharedSyns& listen) { entry_.Listen(listen); },
       [this](const SetRules& change) { exit_.Set(change); },
       [this](const SetAccess& change) {
         exit_.Set(change);
@@ -427,8 +443,7 @@ void Loop::Beat() {
     lines_.Review();
   }
   beat_at_ = thread_.now();
-  const bool is_empty = !thread_.first() && links_.all().empty();
-  thread_.After(&beating_, !thread_.idle() ? path::kBeatUs : is_empty ? kEmptyBeatUs : kIdleBeatUs, [this] { Beat(); });
+  thread_.After(&beating_, !thread_.idle() ? path::kBeatUs : IsEmpty() ? kEmptyBeatUs : kIdleBeatUs, [this] { Beat(); });
 }
 
 // No verdict is near: the relay has no flow, and no link of this thread waits for an answer.

@@ -56,12 +56,14 @@ class Loop final : private Thread::Handler, private Links::Handler {
   bool OnCallFrame(Link* link, FrameType type, const uint8_t* payload);
   void Sample();
   void Beat();
+  void WatchIdleness();
   bool IsIdle();
+  bool IsEmpty() const { return !thread_.first() && links_.all().empty() && flows_.all().empty(); }
 
   Shared& shared_;
   // Each part uses only those before it.
   Thread thread_;
-  Directory directory_{shared_.counters, shared_.rosters, shared_.pools};
+  Directory directory_{shared_.counters, shared_.rosters, shared_.pools, shared_.homes};
   OwnHost own_host_{shared_.events};
   Congestion congestion_{thread_};
   Memory memory_{thread_, shared_.waiting};
@@ -90,6 +92,7 @@ class Loop final : private Thread::Handler, private Links::Handler {
   Timer sampling_, beating_;
   // When the thread last had a flow, a handshake or an order, and when it last ran its beat; 0 once the next is hastened.
   int64_t busy_at_ = 0, beat_at_ = 0;
+  int64_t mailed_at_ = 0;
   bool quit_ = false;
 };
 

@@ -129,6 +129,7 @@ void Relay::Post(Command command) {
   const Overloaded prepare{
       [this](Limits& limits) -> Order {
         shared_->capacity.SetLimits(limits);
+        own_mark_ = limits.own_mark;
         counters().retained.budget = limits.resume_timeout == 0 ? 0 : limits.resume_budget;
         return limits;
       },
@@ -146,6 +147,12 @@ void Relay::Post(Command command) {
         if (!listen.captured) carrier_listeners_.push_back(socket);
         return SharedListener{socket, listen.captured, listen.port};
       },
+      [this](ListenDatagrams& listen) -> Order {
+        const auto listeners = std::make_shared<kcp::Listeners>(listen.port, static_cast<int>(own_mark_), counters().threads.size());
+        if (listeners->error != 0) events().Emit("datagrams", {{"port", listen.port}, {"error", listeners->error}});
+        return listeners;
+      },
+      [](ListenSyns& listen) -> Order { return SharedSyns{std::make_shared<Descriptor>(listen.fd), listen.queue}; },
       [](auto& other) -> Order { return std::move(other); },
   };
   shared_->mail.Broadcast(std::visit(prepare, command));

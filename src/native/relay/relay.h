@@ -56,6 +56,7 @@ class Relay {
   std::vector<std::unique_ptr<Loop>> loops_;
   std::vector<pthread_t> threads_;
   ServiceTable entries_, exits_;
+  uint32_t own_mark_ = 0;
   // The threads take turns at the links of the API's port.
   size_t api_links_ = 0;
   std::vector<std::weak_ptr<Descriptor>> carrier_listeners_;

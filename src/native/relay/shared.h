@@ -13,12 +13,13 @@ namespace arctic::relay {
 
 struct Shared {
   Shared(size_t threads, std::shared_ptr<line::Atlas> atlas)
-      : counters(threads, std::move(atlas)), events(threads), mail(threads), loads(threads), dialed(threads) {}
+      : counters(threads, std::move(atlas)), events(threads), mail(threads), loads(threads), homes(threads), dialed(threads) {}
 
   Counters counters;
   Events events;
   Mail mail;
   Loads loads;
+  Homes homes;
   Capacity capacity{counters, events};
   ReplayMemory replays{counters.retained};
   ByPeer<Roster> rosters;

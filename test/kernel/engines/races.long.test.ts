@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { createBuilder } from '../../fuzz/relay/build.ts';
 import { resetSocket, until } from '../../unit/engines/tproxy/stream-ends.ts';
+import { runHomes } from '../kcp/homes.ts';
 import { runCompliance } from './compliance.ts';
 import { pour } from './compliance-stalls.ts';
 import { SERVER, startLab } from './lab.ts';
@@ -25,13 +26,18 @@ Object.assign(process.env, {
   TSAN_OPTIONS: `log_path=${join(folder, 'report')} io_sync=0`,
 });
 
-/** Node is not instrumented, so its own threads seem to race. The kernel orders the reuse of descriptors. */
+/**
+ * Node is not instrumented, so its own threads seem to race. So does its OpenSSL's table of algorithms, which is read without a lock
+ * and published with atomics. The kernel orders the reuse of descriptors.
+ */
 const reports = (): string[] =>
   readdirSync(folder)
     .filter((name) => name.startsWith('report'))
     .flatMap((name) => readFileSync(join(folder, name), 'utf8').split('=================='))
     .filter(
-      (report) => report.includes('arctic_relay.node') && !report.includes('Location is file descriptor'),
+      (report) =>
+        report.includes('arctic_relay.node') &&
+        !/Location is file descriptor|^SUMMARY: .* in ossl_ht_get$/m.test(report),
     );
 
 /** Training and fairness act only on a long path. */
@@ -77,6 +83,7 @@ async function runLongPath(t: Test): Promise<void> {
 
 for (const [name, run] of Object.entries({
   'the guarantees across threads': runThreads,
+  'the peers of KCP': runHomes,
   'a long path': runLongPath,
   TCP: (t: Test) => runCompliance(t, 'tcp'),
   KCP: (t: Test) => runCompliance(t, 'kcp'),

@@ -60,10 +60,11 @@ scene('a modem that takes no packets holds up only its own path', async (t) => {
   await entry.exec('ping', ...'-qf -l 100 -c 100 -w 1 -s 1400 10.71.2.2'.split(' ')).catch(() => undefined);
   t.ok(await echo(socket, 5_000_000));
   t.has(await reportOn(lab.entry, 0, 'kcp', ({ phase }) => phase === 'down'), { cause: 'stalled' });
+  const listeners = (await lab.entry.stats()).threads.map(() => false);
   const queues = (await entry.exec('ss', '-Hua4n', 'sport = :61000')).trim().split('\n');
   t.same(
     queues.map((row) => Number(row.split(/\s+/)[2]) > 0).sort(),
-    [false, false, true],
+    [...listeners, false, true],
     'one socket has a queue',
   );
   t.has(await reportOn(lab.entry, 1, 'kcp'), { phase: 'up', carries: true });

@@ -218,6 +218,7 @@ Peer* Directory::PeerOf(const std::string& id) {
     peer = std::make_unique<Peer>();
     peer->id = id;
     peer->roster = &rosters_.Of(id);
+    peer->home = homes_.Of(id);
     PathOf(peer.get(), 0);
   }
   return peer.get();

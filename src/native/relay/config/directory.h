@@ -6,6 +6,7 @@
 #include <unordered_map>
 
 #include "../../crypto/session.h"
+#include "homes.h"
 #include "locked.h"
 #include "path.h"
 #include "roster.h"
@@ -48,11 +49,13 @@ struct Peer {
   int64_t agreed_at = 0;
   // All threads share it.
   Roster* roster = nullptr;
+  // The thread of its KCP.
+  size_t home = 0;
   // Made on first use, and kept. Path 0 is always there.
   std::map<path::Number, Path> paths;
   // In the order of their numbers, the declared ones before the strays.
   std::vector<Path*> configured_paths;
-  // First thread: the phases that TypeScript knows, and the direction of its busy flows.
+  // First thread, and for KCP its home: the phases that TypeScript knows, and the direction of its busy flows.
   path::Phase told_tcp = path::Phase::kProbing, told_kcp = path::Phase::kProbing;
   bool sends_most = false;
   // First thread: when an active path last worked, and whether all paths were down at the last look.
@@ -93,7 +96,8 @@ class Directory {
     std::vector<Path*> untried;
   };
 
-  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools) : counters_(counters), rosters_(rosters), pools_(pools) {}
+  Directory(Counters& counters, ByPeer<Roster>& rosters, ByPeer<PoolLedger>& pools, Homes& homes)
+      : counters_(counters), rosters_(rosters), pools_(pools), homes_(homes) {}
 
   Changes Apply(const Configuration& config, int64_t now_us);
   // A call link has come or gone on a path that is not declared, so the configuration has to be applied again.
@@ -123,6 +127,7 @@ class Directory {
   Counters& counters_;
   ByPeer<Roster>& rosters_;
   ByPeer<PoolLedger>& pools_;
+  Homes& homes_;
   bool has_uplinks_ = false;
   Services entries_, exits_;
   std::unordered_map<uint32_t, std::shared_ptr<ServiceState>> by_mark_;

@@ -22,7 +22,7 @@ bool CanMove(const Link& link, int64_t now_us) {
   return flow->fd >= 0 && flow->connected() && !flow->timer.armed() && (!link.dialer() || now_us - flow->begun_at >= kEveryUs / 2);
 }
 
-// Only the first thread can move a flow to KCP.
+// Only the home of its peer can move a flow to KCP.
 bool AwaitsKcp(const Link& link) {
   if (!link.dialer() || link.flow == nullptr || !link.flow->resumable() || !link.flow->service->config->kcp) return false;
   return link.flow->resume.attempt > 0 || link.peer->KcpPhase() == path::Phase::kUp;
@@ -84,8 +84,8 @@ std::vector<Balancer::Move> Balancer::Review() {
     if (!CanMove(*link, thread_.now())) continue;
     if (!AwaitsKcp(*link)) {
       movable.push_back(link);
-    } else if (!thread_.first()) {
-      moves.push_back({link, kFirstThread});
+    } else if (link->peer->home != thread_.index()) {
+      moves.push_back({link, link->peer->home});
     }
   }
   if (!active_.empty()) Schedule();

@@ -22,9 +22,10 @@ void Mail::Broadcast(Order order) {
   for (Box& box : boxes_) box.signal.Raise();
 }
 
-void Mail::Send(size_t to, Letter letter) {
+void Mail::Send(size_t to, Letter letter, size_t max_waiting) {
   {
     const std::lock_guard lock(mutex_);
+    if (boxes_[to].letters.size() >= max_waiting) return;
     boxes_[to].letters.push_back(std::move(letter));
   }
   boxes_[to].signal.Raise();

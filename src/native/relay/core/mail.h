@@ -5,6 +5,7 @@
 #include <mutex>
 #include <variant>
 
+#include "../../kcp/endpoint.h"
 #include "flow.h"
 #include "parcel.h"
 
@@ -16,10 +17,17 @@ struct SharedListener {
   bool captured;
   uint16_t port;
 };
+// The same for ListenDatagrams and ListenSyns.
+using SharedDatagrams = std::shared_ptr<kcp::Listeners>;
+struct SharedSyns {
+  std::shared_ptr<Descriptor> socket;
+  uint16_t queue;
+};
 struct Quit {};
 using Order = std::variant<Limits, Configuration, SetSession, NoSession, Retire, SharedListener, StopAccepting, ResetAll,
-                           ListenDatagrams, SampleFlows, SetPath, ListenSyns, OwnVerdict, SetRules, SetAccess, ResetFlows, DialTunnel, Quit>;
+                           SharedDatagrams, SampleFlows, SetPath, SharedSyns, OwnVerdict, SetRules, SetAccess, ResetFlows, DialTunnel, Quit>;
 
+struct Syn;
 // A captured connection.
 struct Captured {
   Descriptor socket;
@@ -46,7 +54,7 @@ struct LinksSilent {
   int64_t since;
   path::Verdict verdict;
 };
-// A suspended flow of the exit that now belongs to the receiver.
+// A flow without a link that now belongs to the receiver.
 struct MovedFlow {
   Flow* flow;
   std::string peer;
@@ -69,8 +77,13 @@ struct CallNews {
   Kind kind;
   path::Id path;
 };
+// For the KCP of the receiver's peer: flows wait for the path, or the peer asks for a knock with this token.
+struct LineWanted {
+  path::Id path;
+  std::optional<uint64_t> token;
+};
 using Letter = std::variant<std::shared_ptr<const Order>, Captured, MovedLink, LinkWanted, LinksSilent, MovedFlow,
-                            FlowNews, CallNews, ApiLink, std::unique_ptr<Inheritance>>;
+                            FlowNews, CallNews, ApiLink, std::shared_ptr<Syn>, LineWanted, kcp::Misdirected, std::unique_ptr<Inheritance>>;
 
 class Mail {
  public:
@@ -80,7 +93,8 @@ class Mail {
   int fd(size_t thread) const { return boxes_[thread].signal.fd(); }
   std::vector<Letter> Take(size_t thread);
   void Broadcast(Order order);
-  void Send(size_t to, Letter letter);
+  // Drops the letter if `max_waiting` others wait for that thread.
+  void Send(size_t to, Letter letter, size_t max_waiting = SIZE_MAX);
   // Calls `detach` and sends the link or flow, unless an order waits for the sender. So the receiver has obeyed exactly the same orders
   // when the link arrives, and each order meets each link once: no link escapes a removal, a reset or a list of flows.
   bool Move(Letter moved, size_t from, size_t to, const std::function<void()>& detach);

@@ -15,7 +15,7 @@
 
 namespace arctic::relay {
 
-// This thread also serves the SYN queue and KCP, and keeps the idle links of long paths.
+// This thread also reads the SYN queue, watches the TCP paths, and keeps the idle links of long paths.
 constexpr size_t kFirstThread = 0;
 // Bytes that one flow or link moves, or work that takes as long, before the others have their turn.
 constexpr size_t kBudget = 512 * 1024;

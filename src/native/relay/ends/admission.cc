@@ -73,11 +73,34 @@ void Destinations::Failed(const Open& open, const ServiceState& service, int err
   }
 }
 
-void Destinations::AddDial(const Open& open) { dials_.Add(ConnectionOf(open)); }
+void Destinations::AddDial(const Open& open, size_t thread) {
+  const std::lock_guard lock(mutex_);
+  holders_.emplace(ConnectionOf(open), thread);
+  dials_by_client_[KeyOf(open.source)] += 1;
+  has_dials_ = true;
+}
 
-void Destinations::RemoveDial(const Open& open) { dials_.Remove(ConnectionOf(open)); }
+void Destinations::RemoveDial(const Open& open, size_t thread) {
+  const std::string client = KeyOf(open.source);
+  const std::lock_guard lock(mutex_);
+  const auto [first, last] = holders_.equal_range(ConnectionOf(open));
+  holders_.erase(std::find_if(first, last, [thread](const auto& one) { return one.second == thread; }));
+  if (--dials_by_client_[client] == 0) dials_by_client_.erase(client);
+  has_dials_ = !holders_.empty();
+}
 
-bool Destinations::HasDialFor(const Open& open) const { return !dials_.empty() && dials_.Has(ConnectionOf(open)); }
+std::optional<size_t> Destinations::HolderOf(const Open& open) {
+  if (!has_dials_) return std::nullopt;
+  const std::lock_guard lock(mutex_);
+  const auto found = holders_.find(ConnectionOf(open));
+  return found == holders_.end() ? std::nullopt : std::optional(found->second);
+}
+
+bool Destinations::HasRoom(const Open& open, size_t most_dials) {
+  const std::lock_guard lock(mutex_);
+  const auto client = dials_by_client_.find(KeyOf(open.source));
+  return holders_.size() < most_dials && (client == dials_by_client_.end() || client->second < most_dials / kClientShare);
+}
 
 bool Admission::NeedsDial(const Syn& syn, const ServiceState& service, size_t most_dials, bool crowded) {
   const auto pass = [&] {
@@ -101,15 +124,13 @@ bool Admission::NeedsDial(const Syn& syn, const ServiceState& service, size_t mo
   // An exit that was crowded must first show that it has room again.
   const bool may_be_crowded = syn.may_spill && service.counters->crowded_until != 0;
   if (!may_be_crowded && destinations_.Passes(destination, now_us_)) return pass();
-  if (waiting_ >= kMostWaiting) return spill(false);
+  if (destinations_.waiting >= kMostWaiting) return spill(false);
   if (const auto newest = newest_.find(destination); newest != newest_.end() && now_us_ - newest->second->begun_at < kShareUs) {
-    waiting_ += 1;
+    destinations_.waiting += 1;
     newest->second->syns.push_back(syn);
     return false;
   }
-  const auto client = dials_by_client_.find(KeyOf(syn.open.source));
-  if (dials_.size() >= most_dials || (client != dials_by_client_.end() && client->second >= most_dials / kClientShare)) return spill(false);
-  return true;
+  return destinations_.HasRoom(syn.open, most_dials) || spill(false);
 }
 
 void Admission::Hold(const Syn& syn, const ServiceState& service, Flow* flow) {
@@ -117,10 +138,9 @@ void Admission::Hold(const Syn& syn, const ServiceState& service, Flow* flow) {
   dial = {flow, DestinationOf(syn.open, service), now_us_, {syn}};
   // This SYN may be the earlier dial itself, which a router has led back here. Its TTL lets the exit count the rounds.
   if (newest_.count(dial.destination) > 0) flow->open.way.ttl = syn.ttl;
-  destinations_.AddDial(syn.open);
-  waiting_ += 1;
+  destinations_.AddDial(syn.open, thread_);
+  destinations_.waiting += 1;
   newest_[dial.destination] = &dial;
-  dials_by_client_[KeyOf(syn.open.source)] += 1;
 }
 
 Flow* Admission::Take(const Open& open) { return dials_.empty() ? nullptr : Remove(open, ECONNABORTED); }
@@ -143,7 +163,7 @@ void Admission::Settle(Dial* dial, int error) {
       queue_.Fail(syn, error);
     }
   }
-  waiting_ -= dial->syns.size();
+  destinations_.waiting -= dial->syns.size();
   dial->syns = std::vector<Syn>();
   if (const auto newest = newest_.find(dial->destination); newest != newest_.end() && newest->second == dial) newest_.erase(newest);
 }
@@ -154,9 +174,7 @@ Flow* Admission::Remove(const Open& open, int error) {
   Flow* flow = found->second.flow;
   Settle(&found->second, error);
   dials_.erase(found);
-  destinations_.RemoveDial(open);
-  const std::string client = KeyOf(open.source);
-  if (--dials_by_client_[client] == 0) dials_by_client_.erase(client);
+  destinations_.RemoveDial(open, thread_);
   return flow;
 }
 

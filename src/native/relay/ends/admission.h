@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "../config/directory.h"
-#include "../config/locked.h"
 #include "syn_queue.h"
 
 namespace arctic::relay {
@@ -25,10 +24,15 @@ class Destinations {
   void Connected(const Open& open, const ServiceState& service, int64_t begun_at, int64_t now_us);
   void Failed(const Open& open, const ServiceState& service, int error, int64_t now_us);
 
-  void AddDial(const Open& open);
-  void RemoveDial(const Open& open);
-  // Whether Admission holds a flow for this connection.
-  bool HasDialFor(const Open& open) const;
+  void AddDial(const Open& open, size_t thread);
+  void RemoveDial(const Open& open, size_t thread);
+  // The thread whose Admission holds a flow for this connection.
+  std::optional<size_t> HolderOf(const Open& open);
+  // Whether this client may have another of `most_dials`.
+  bool HasRoom(const Open& open, size_t most_dials);
+
+  // SYNs without a verdict.
+  std::atomic<size_t> waiting{0};
 
  private:
   struct Known {
@@ -40,17 +44,20 @@ class Destinations {
   };
 
   std::atomic<bool> in_use_{false};
-  KeySet dials_;
+  std::atomic<bool> has_dials_{false};
   std::mutex mutex_;
+  // By connection. Around a change of its service, two threads may hold one.
+  std::unordered_multimap<std::string, size_t> holders_;
+  std::unordered_map<std::string, size_t> dials_by_client_;
   std::unordered_map<std::string, Known> known_;
   int64_t pruned_at_ = 0;
 };
 
-// The queue and its waiting SYNs. Belongs to one thread.
+// One thread's part of the waiting SYNs.
 class Admission {
  public:
-  Admission(int fd, uint16_t number, const int64_t* now_us, Destinations& destinations)
-      : queue_(fd, number), now_us_(*now_us), destinations_(destinations) {}
+  Admission(std::shared_ptr<Descriptor> socket, uint16_t number, size_t thread, const int64_t* now_us, Destinations& destinations)
+      : queue_(std::move(socket), number), thread_(thread), now_us_(*now_us), destinations_(destinations) {}
 
   SynQueue& queue() { return queue_; }
 
@@ -79,12 +86,11 @@ class Admission {
   Flow* Remove(const Open& open, int error);
 
   SynQueue queue_;
+  const size_t thread_;
   const int64_t& now_us_;
   Destinations& destinations_;
-  size_t waiting_ = 0;
   // By connection.
   std::unordered_map<std::string, Dial> dials_;
-  std::unordered_map<std::string, size_t> dials_by_client_;
   // By destination: the newest dial without an outcome.
   std::unordered_map<std::string, Dial*> newest_;
 };

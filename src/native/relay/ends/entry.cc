@@ -28,37 +28,35 @@ uint32_t StampOf(const uint8_t* syn, size_t length) {
 
 }  // namespace
 
-void Entry::Listen(const ListenSyns& listen) {
+void Entry::Listen(const SharedSyns& listen) {
+  admission_ = std::make_unique<Admission>(listen.socket, listen.queue, thread_.index(), &thread_.now(), destinations_);
   if (!thread_.first()) return;
-  admission_ = std::make_unique<Admission>(listen.fd, listen.queue, &thread_.now(), destinations_);
-  syns_.fd = listen.fd;
+  syns_.fd = listen.socket->fd();
   thread_.Watch(&syns_);
 }
 
 void Entry::OnSyns() {
-  const size_t most_held = std::clamp<size_t>(capacity_.most_service_flows() / 4, 1, kMostHeld);
-  for (Syn& syn : admission_->queue().Read()) {
-    const std::shared_ptr<ServiceState> state = directory_.FindByMark(syn.mark);
-    if (state == nullptr || (syn.forwarded && state->config->inspected && state->config->has_tunnel)) {
-      admission_->queue().Pass(syn);
-      continue;
-    }
-    syn.open.service = state->config->id;
-    syn.open.may_spill = syn.may_spill = directory_.MaySpill(*state);
-    const bool crowded = syn.may_spill && IsCrowded(*state);
-    if (crowded) TellCrowded(*state);
-    if (!admission_->NeedsDial(syn, *state, most_held, crowded)) continue;
-    if (!capacity_.AdmitFlow(*state, Side::kEntry)) {
-      admission_->queue().Fail(syn, ENOBUFS);
-      continue;
-    }
-    Flow* flow = flows_.Begin(-1, Side::kEntry, this, state);
-    flow->open = syn.open;
-    flow->local = Local::kHeld;
-    admission_->Hold(syn, *state, flow);
-    Lease(flow);
-  }
+  for (Syn& syn : admission_->queue().Read()) OnSyn(std::move(syn));
   admission_->queue().Flush();
+}
+
+void Entry::OnSyn(Syn syn) {
+  if (admission_ == nullptr) return;
+  const std::shared_ptr<ServiceState> state = directory_.FindByMark(syn.mark);
+  if (state == nullptr || (syn.forwarded && state->config->inspected && state->config->has_tunnel)) return admission_->queue().Pass(syn);
+  syn.open.service = state->config->id;
+  if (const size_t to = ThreadFor(state.get(), syn.open); to != thread_.index()) return mail_.Send(to, std::make_shared<Syn>(std::move(syn)));
+  syn.open.may_spill = syn.may_spill = directory_.MaySpill(*state);
+  const bool crowded = syn.may_spill && IsCrowded(*state);
+  if (crowded) TellCrowded(*state);
+  const size_t most_held = std::clamp<size_t>(capacity_.most_service_flows() / 4, 1, kMostHeld);
+  if (!admission_->NeedsDial(syn, *state, most_held, crowded)) return;
+  if (!capacity_.AdmitFlow(*state, Side::kEntry)) return admission_->queue().Fail(syn, ENOBUFS);
+  Flow* flow = flows_.Begin(-1, Side::kEntry, this, state);
+  flow->open = syn.open;
+  flow->local = Local::kHeld;
+  admission_->Hold(syn, *state, flow);
+  Lease(flow);
 }
 
 bool Entry::IsCrowded(const ServiceState& service) {
@@ -107,24 +105,25 @@ void Entry::OnForwarded(Captured captured) {
   Take(std::move(captured));
 }
 
-bool Entry::NeedsFirstThread(const ServiceState* service, const Open& open) {
+size_t Entry::ThreadFor(const ServiceState* service, const Open& open) {
   // The first thread may have passed the SYN under a configuration that still waits in this thread's mailbox.
-  if (service == nullptr) return true;
+  if (service == nullptr) return kFirstThread;
+  if (thread_.count() == 1) return thread_.index();
+  if (const std::optional<size_t> holder = destinations_.HolderOf(open)) return *holder;
   const Service& config = *service->config;
+  const Peer* peer = directory_.PeerOf(config.peer);
   // A flow that waits for a TCP link may get KCP instead.
-  const auto has_link = [this, &config] {
-    const std::vector<Path*>& paths = directory_.PeerOf(config.peer)->configured_paths;
-    return std::any_of(paths.begin(), paths.end(), [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); });
-  };
-  return config.kcp || (config.probed && !has_link()) || destinations_.HasDialFor(open);
+  const auto has_link = [this](const Path* path) { return path->counters->idle > 0 && !spreader_.HasBetter(path); };
+  const std::vector<Path*>& paths = peer->configured_paths;
+  return config.kcp || (config.probed && std::none_of(paths.begin(), paths.end(), has_link)) ? peer->home : thread_.index();
 }
 
 void Entry::Take(Captured captured) {
   std::shared_ptr<ServiceState> service = directory_.FindByMark(captured.mark);
   Open& open = captured.open;
   if (service != nullptr) open.service = service->config->id;
-  if (!thread_.first() && NeedsFirstThread(service.get(), open) && capacity_.AdmitSocket()) {
-    return mail_.Send(kFirstThread, std::move(captured));
+  if (const size_t to = ThreadFor(service.get(), open); to != thread_.index() && capacity_.AdmitSocket()) {
+    return mail_.Send(to, std::move(captured));
   }
   if (service == nullptr) return RefuseStray(std::move(captured));
   NoteClient(*service, open.source);
@@ -166,9 +165,35 @@ void Entry::NoteClient(const ServiceState& service, const Address& source) {
   }
 }
 
+// The flow needs the KCP of another thread. A held one cannot leave its Admission, and takes TCP unless only KCP works.
+bool Entry::IsAway(const Flow* flow, const Peer* peer) const {
+  if (!flow->service->config->kcp || peer->home == thread_.index()) return false;
+  return !flow->held() || (peer->KcpPhase() == path::Phase::kUp && peer->TcpPhase() != path::Phase::kUp);
+}
+
+void Entry::Exchange() {
+  while (!leaving_.empty()) {
+    Flow* flow = *leaving_.begin();
+    const Peer* peer = PeerOf(flow);
+    if (!IsAway(flow, peer)) {
+      Lease(flow);
+    } else if (flow->held()) {
+      // Its client repeats the SYN, which then goes to the right thread.
+      flows_.Reset(flow, ECONNABORTED);
+    } else if (mail_.Move(MovedFlow{flow, peer->id}, thread_.index(), peer->home, [&] { flows_.Detach(flow); })) {
+      leaving_.erase(flow);
+    } else {
+      // An order that prevents a move also causes another round.
+      return;
+    }
+  }
+}
+
 void Entry::Lease(Flow* flow) {
   const Service& service = *flow->service->config;
-  Peer* peer = flow->suspended() ? flow->resume.peer : directory_.PeerOf(service.peer);
+  Peer* peer = PeerOf(flow);
+  if (IsAway(flow, peer)) return void(leaving_.insert(flow));
+  leaving_.erase(flow);
   if (Link* link = service.kcp ? lines_.Open(peer, flow) : nullptr) return flows_.Attach(flow, link);
   Path* path = spreader_.Choose(peer, flow);
   const bool is_barred =
@@ -201,7 +226,7 @@ void Entry::Redirect(Path* path) {
   for (Flow* flow : pool_.Waiting(path)) {
     if (flow->waits_for != path) continue;
     const Service& service = *flow->service->config;
-    if ((service.peer != peer->id && !flow->suspended()) || spreader_.HasBetter(path, service.avoids_standby)) {
+    if ((service.peer != peer->id && !flow->suspended()) || spreader_.HasBetter(path, service.avoids_standby) || IsAway(flow, peer)) {
       pool_.Withdraw(flow);
       Lease(flow);
     } else if (Link* link = service.kcp ? lines_.Open(peer, flow) : nullptr) {
@@ -215,8 +240,10 @@ void Entry::Stop() {
   stopped_ = true;
   pool_.StopDialing();
   for (Flow* flow : flows_.Snapshot()) {
-    if ((flow->waiting() && !flow->suspended()) || flow->held()) flows_.Reset(flow, ECONNABORTED);
+    if (((flow->waiting() || leaving_.count(flow) > 0) && !flow->suspended()) || flow->held()) flows_.Reset(flow, ECONNABORTED);
   }
+  // Other threads may hold the socket a moment longer.
+  if (syns_.fd >= 0 && !syns_.dead) thread_.Unwatch(&syns_);
   syns_.dead = true;
   admission_.reset();
 }
@@ -263,6 +290,7 @@ void Entry::OnClosing(Flow* flow, int error) {
 
 void Entry::OnEnded(Flow* flow) {
   if (flow->waiting()) pool_.Withdraw(flow);
+  leaving_.erase(flow);
 }
 
 }  // namespace arctic::relay

@@ -17,8 +17,10 @@ class Entry : public FlowOwner {
       : thread_(thread), directory_(directory), capacity_(capacity), flows_(flows), pool_(pool), spreader_(spreader), lines_(lines),
         mail_(mail), own_host_(own_host), destinations_(destinations), junction_(junction) {}
 
-  void Listen(const ListenSyns& listen);
+  void Listen(const SharedSyns& listen);
   void OnSyns();
+  // One that this thread or the first has read.
+  void OnSyn(Syn syn);
   void Accept(int fd, const sockaddr_storage& from, uint16_t listen_port);
   // A connection that another thread has accepted.
   void OnForwarded(Captured captured);
@@ -30,6 +32,8 @@ class Entry : public FlowOwner {
   bool Retry(Flow* flow);
   // Flows that wait for a link to this peer follow their service to another exit, to KCP, or to a better path.
   void Redirect(Peer* peer);
+  // Call at the end of each round: sends the flows that need KCP to the home of their peer.
+  void Exchange();
   void Stop();
 
  private:
@@ -42,7 +46,9 @@ class Entry : public FlowOwner {
   void Take(Captured captured);
   bool IsCrowded(const ServiceState& service);
   void TellCrowded(const ServiceState& service);
-  bool NeedsFirstThread(const ServiceState* service, const Open& open);
+  size_t ThreadFor(const ServiceState* service, const Open& open);
+  Peer* PeerOf(const Flow* flow) { return flow->suspended() ? flow->resume.peer : directory_.PeerOf(flow->service->config->peer); }
+  bool IsAway(const Flow* flow, const Peer* peer) const;
   void NoteClient(const ServiceState& service, const Address& source);
   void RefuseStray(Captured captured);
 
@@ -57,9 +63,11 @@ class Entry : public FlowOwner {
   const OwnHost& own_host_;
   Destinations& destinations_;
   Junction& junction_;
-  // Only on the first thread, and only on a kernel with packet queues.
+  // Only on a kernel with packet queues.
   std::unique_ptr<Admission> admission_;
   Pollable syns_{Pollable::Kind::kSyns};
+  // They wait for Exchange.
+  FlowSet leaving_;
   // The last source that was this host's own. A host without clients need not ask the kernel for each connection.
   std::string own_source_;
   bool stopped_ = false;

@@ -158,8 +158,6 @@ int SynQueue::Bind(uint16_t number) {
   return answer.error;
 }
 
-SynQueue::~SynQueue() { close(fd_); }
-
 std::vector<Syn> SynQueue::Read() {
   uint8_t buffers[kBatch][512];
   iovec parts[kBatch];
@@ -170,7 +168,7 @@ std::vector<Syn> SynQueue::Read() {
     messages[index].msg_hdr.msg_iovlen = 1;
   }
   std::vector<Syn> syns;
-  const int count = recvmmsg(fd_, messages, kBatch, 0, nullptr);
+  const int count = recvmmsg(socket_->fd(), messages, kBatch, 0, nullptr);
   for (int index = 0; index < count; index += 1) {
     Syn syn;
     if (DecodeSyn(buffers[index], messages[index].msg_len, &syn)) syns.push_back(std::move(syn));
@@ -180,7 +178,7 @@ std::vector<Syn> SynQueue::Read() {
 }
 
 void SynQueue::Flush() {
-  if (!verdicts_.empty()) send(fd_, verdicts_.data(), verdicts_.size(), 0);
+  if (!verdicts_.empty()) send(socket_->fd(), verdicts_.data(), verdicts_.size(), 0);
   verdicts_.clear();
   collecting_ = false;
 }

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -47,9 +48,8 @@ class SynQueue {
   // A socket bound to that queue, or -errno. A full queue drops packets.
   static int Bind(uint16_t number);
 
-  // Owns `fd`. The kernel drops the packets that still wait when it is closed.
-  SynQueue(int fd, uint16_t number) : fd_(fd), number_(number) {}
-  ~SynQueue();
+  // Each thread that gives verdicts has its own. The kernel drops the packets that still wait when the socket is closed.
+  SynQueue(std::shared_ptr<Descriptor> socket, uint16_t number) : socket_(std::move(socket)), number_(number) {}
   SynQueue(const SynQueue&) = delete;
   SynQueue& operator=(const SynQueue&) = delete;
 
@@ -70,7 +70,7 @@ class SynQueue {
   void Verdict(uint32_t id, uint32_t verdict, uint32_t mark);
   bool SendToListener(Syn syn);
 
-  const int fd_;
+  const std::shared_ptr<Descriptor> socket_;
   const uint16_t number_;
   std::vector<uint8_t> verdicts_;
   bool collecting_ = false;

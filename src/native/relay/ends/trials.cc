@@ -16,7 +16,7 @@ constexpr size_t kVnetHeader = 10;
 
 void Trials::Listen(int fd, uint16_t queue) {
   const std::lock_guard lock(mutex_);
-  queue_ = std::make_unique<SynQueue>(fd, queue);
+  queue_ = std::make_unique<SynQueue>(std::make_shared<Descriptor>(fd), queue);
 }
 
 void Trials::SetDevice(const std::string& peer, int fd) {

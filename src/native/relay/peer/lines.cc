@@ -11,6 +11,8 @@ constexpr int64_t kReviewEveryUs = 200'000;
 constexpr int64_t kRestingTurns = 120;
 // An accepted conversation that brings no OPEN.
 constexpr int64_t kOpenWithinUs = 10'000'000;
+// Anybody can repeat a HELLO, and faster than its thread reads them.
+constexpr size_t kMaxForwarded = 1024;
 
 std::optional<UdpName> AddressOf(const Path& path) {
   if (!path.address) return std::nullopt;
@@ -23,10 +25,10 @@ std::optional<UdpName> AddressOf(const Path& path) {
 
 }  // namespace
 
-void Lines::Listen(const ListenDatagrams& listen) {
-  if (!thread_.first() || endpoint_ != nullptr) return;
+void Lines::Listen(kcp::Listeners* listeners) {
+  if (endpoint_ != nullptr) return;
   kcp::Owner* owner = this;
-  endpoint_ = std::make_unique<kcp::Endpoint>(thread_.timers(), &thread_.now(), owner);
+  endpoint_ = std::make_unique<kcp::Endpoint>(thread_.index(), thread_.count(), thread_.timers(), &thread_.now(), owner);
   kcp::Settings settings;
   settings.rekey_datagrams = thread_.limits().rekey_frames;
   settings.rekey_after = Micros(thread_.limits().rekey_after);
@@ -35,9 +37,7 @@ void Lines::Listen(const ListenDatagrams& listen) {
   settings.most_streams = thread_.limits().most_flows;
   settings.suite = thread_.limits().suite;
   endpoint_->Configure(settings, Micros(thread_.limits().handshake_timeout), thread_.limits().most_handshakes);
-  const int error = endpoint_->Listen(listen.port, static_cast<int>(thread_.limits().own_mark),
-                                      [this](int fd, bool watched) { Watch(fd, watched); });
-  if (error != 0) thread_.Emit("datagrams", {{"port", listen.port}, {"error", error}});
+  endpoint_->Listen(listeners, [this](int fd, bool watched) { Watch(fd, watched); });
   Want();
 }
 
@@ -71,6 +71,12 @@ void Lines::OnDatagrams(DatagramSocket* socket) {
   if (socket->busy >= kBusy) Pause(socket, taken.patience_us);
 }
 
+void Lines::Forward(size_t thread, kcp::Misdirected datagram) { mail_.Send(thread, std::move(datagram), kMaxForwarded); }
+
+void Lines::OnForwarded(kcp::Misdirected datagram) {
+  if (endpoint_ != nullptr) endpoint_->Take(std::move(datagram));
+}
+
 // 0 watches it again.
 void Lines::Pause(DatagramSocket* socket, int64_t us) {
   const bool pause = us >= kLeastPauseUs;
@@ -90,6 +96,7 @@ void Lines::Pause(DatagramSocket* socket, int64_t us) {
 void Lines::Want() {
   if (endpoint_ == nullptr) return;
   for (auto& [id, peer] : directory_.peers()) {
+    if (!IsHome(peer.get())) continue;
     bool wanted = false, probed = false;
     for (const auto& [name, state] : directory_.entries()) {
       const Service& service = *state->config;
@@ -151,12 +158,21 @@ bool Lines::IsMetered(const Peer* peer) const {
   return has_standby && peer->BestRank(thread_.now()) == path::Rank::kWorks;
 }
 
+// The home hears of a switch by itself, but it may sleep through the other reasons. The first thread never does.
 void Lines::Hurry(const Path* path, bool at_once) {
-  if (endpoint_ != nullptr) endpoint_->Hurry(path->id, at_once);
+  if (endpoint_ == nullptr) return;
+  if (IsHome(path->peer)) return endpoint_->Hurry(path->id, at_once);
+  if (thread_.first() && !at_once) mail_.Send(path->peer->home, LineWanted{path->id, std::nullopt});
 }
 
 void Lines::Knock(const Path* path, uint64_t token) {
+  if (!IsHome(path->peer)) return mail_.Send(path->peer->home, LineWanted{path->id, token});
   if (endpoint_ != nullptr && path->address) endpoint_->Knock(path->id, *AddressOf(*path), token);
+}
+
+void Lines::OnWanted(const LineWanted& wanted) {
+  const Path* path = directory_.PathOf(wanted.path);
+  wanted.token ? Knock(path, *wanted.token) : Hurry(path);
 }
 
 Link* Lines::Open(const Peer* peer, const Flow* flow) {
@@ -169,7 +185,8 @@ Link* Lines::Open(const Peer* peer, const Flow* flow) {
 void Lines::Flush() {
   if (endpoint_ == nullptr) return;
   endpoint_->Flush();
-  if (thread_.counters().streams != endpoint_->streams()) thread_.counters().streams = endpoint_->streams();
+  const uint64_t streams = endpoint_->streams();
+  if (streams != streams_) thread_.counters().streams += streams - std::exchange(streams_, streams);
 }
 
 std::shared_ptr<Session> Lines::FindSession(const SessionId& id, bool ask) {
@@ -234,7 +251,9 @@ void Lines::OnLineDown(kcp::Line* line, const char* reason) {
 void Lines::Review() {
   if (endpoint_ == nullptr) return;
   thread_.AfterUnlessIdle(&reviewing_, kReviewEveryUs, [this] { Review(); });
+  has_doubts_ = false;
   for (const auto& [id, peer] : directory_.peers()) {
+    if (!IsHome(peer.get())) continue;
     for (const Path* path : peer->configured_paths) {
       if (const kcp::Line* line = endpoint_->UpTo(path->id)) {
         Count(path, *line->association);
@@ -253,6 +272,7 @@ void Lines::Review() {
 void Lines::Judge(path::Transport* state, const kcp::Line& line) {
   const int64_t now = thread_.now(), unanswered = line.association->UnansweredFor(now);
   if (!path::Kcp::Doubts(unanswered)) return state->OnAnswer();
+  has_doubts_ = true;
   state->OnSilence();
   state->OnFault(now - unanswered, now, kcp::Ports::CauseOf(line.socket, line.error));
 }
@@ -288,6 +308,7 @@ void Lines::CountPaths() {
     seen.carries = seen.carries || (answers && needed && bundle.lanes.Carries(association));
   }
   for (const auto& [id, peer] : directory_.peers()) {
+    if (!IsHome(peer.get())) continue;
     for (const auto& [number, path] : peer->paths) {
       DatagramCounters& counters = path.counters->datagrams;
       const Seen& seen = paths[&path];
