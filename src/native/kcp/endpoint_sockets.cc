@@ -102,7 +102,7 @@ int64_t Endpoint::ReportHeard() {
       End(line, line->association->reason());
       continue;
     }
-    const int64_t patience = std::min(kMostPatienceUs, line->association->allowance().base_rtt_us / 64);
+    const int64_t patience = std::min(kMostPatienceUs, line->association->allowance().base_rtt_us / 16);
     patience_us = patience_us == 0 ? patience : std::min(patience_us, patience);
     owner_->OnStreams(line);
   }
