@@ -21,8 +21,8 @@ export interface Settings {
   readonly tunnelPort: number;
   /** Use AEGIS-128L with peers whose processors have it too. */
   readonly tunnelAegis: boolean;
-  /** Threads of the IP tunnel for each direction. */
-  readonly tunnelThreads: number;
+  /** Threads of the IP tunnel for each direction; undefined: by the host's CPUs. */
+  readonly tunnelThreads: number | undefined;
   readonly tproxyPort: number;
   /** Connections at once that the TCP engine carries, entry and exit together; undefined: by the host's size. */
   readonly tproxyConnections: number | undefined;
@@ -236,7 +236,7 @@ export function readSettings(env: Environment, isHere = true): Settings {
     operatorNetworks: networks(env, 'API_OPERATOR_NETWORKS'),
     console: oneOf(env, 'CONSOLE', '1', ['1', '0']) === '1',
     tunnelPort,
-    tunnelThreads: integer(env, 'TUNNEL_THREADS', 1, 1, 8),
+    tunnelThreads: integer(env, 'TUNNEL_THREADS', 0, 0, 16) || undefined,
     tunnelAegis: oneOf(env, 'TUNNEL_AEGIS', '1', ['1', '0']) === '1',
     tproxyPort,
     tproxyConnections: integer(env, 'TPROXY_CONNECTIONS', 0, 0, 500_000) || undefined,

@@ -1,22 +1,18 @@
 /**
- * Throughput by number of threads. README.md has the method. Needs root and `npm run build`.
+ * The throughput of the `tcp` transport by number of threads. README.md has the method. Needs root and `npm run build`.
  *
- *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost,tunnel,tunnel-cost] [--threads=1,2,4,8] [--share=0.1]
+ *   node --import=tsx ops/bench/threads.ts [--parts=relay,cost] [--threads=1,2,4,8] [--share=0.1]
  *     [--rounds=3] [--seconds=2] [--flows=64] [--by=haproxy,haproxy-64k]
  */
 import './lab-programs.ts';
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { INSIDE, makeLab } from '../../test/kernel/iptun/lab.ts';
-import { compileTool } from '../lab/build-tools.ts';
 import { cpuSecondsOf, LEAST_SHARE, threadsOf, withQuota } from './cpu-quota.ts';
 import { describeMachine } from './machine.ts';
 import { median, spread } from './statistics.ts';
 import { createTcpLab, type Outcome } from './tcp-lab.ts';
 import { installPeers } from './tcp-peers.ts';
-import { awaitContender } from './tunnel-peers.ts';
-import { flood, serveLoad } from './tunnel-works.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -41,12 +37,7 @@ const SECONDS = whole('seconds', options.seconds);
 const FLOWS = whole('flows', options.flows);
 const SHARE = Number(options.share);
 if (!(SHARE >= LEAST_SHARE && SHARE <= 1)) throw new Error(`--share takes a number from ${LEAST_SHARE} to 1`);
-/** The UDP load takes more than a core. */
-const TUNNEL_SHARE = Math.max(LEAST_SHARE, Math.round(SHARE * 300) / 1_000);
 const PEERS = (['haproxy', 'haproxy-64k'] as const).filter((name) => options.by.split(',').includes(name));
-
-/** UDP payload through the tunnel. */
-const PACKET_BYTES = 1_372;
 
 interface Sample {
   readonly mbit: number;
@@ -100,24 +91,6 @@ async function relays(count: number, emulated: boolean): Promise<Candidate[]> {
     }));
 }
 
-async function tunnels(count: number): Promise<Candidate[]> {
-  const tool = await compileTool('udptool');
-  const { hosts, spaces } = await makeLab(
-    { teardown: (undo) => teardowns.push(undo) },
-    { threads: { a: count, b: count } },
-  );
-  for (const server of serveLoad(spaces.b, tool)) teardowns.push(() => server.kill());
-  const [sender = 0, receiver = 0] = [hosts.a.child.pid, hosts.b.child.pid];
-  const way = { name: 'tunnel', from: spaces.a, to: spaces.b, address: INSIDE.b.v4, pids: [] };
-  await awaitContender(way);
-  const load = async () => {
-    const { steady } = await flood(way, tool, PACKET_BYTES, SECONDS, 0, FLOWS);
-    return { mbit: (steady * PACKET_BYTES * 8) / 1e6, errors: 0 };
-  };
-  const ends = [threadsOf(sender, /^arctic-tun-out/), threadsOf(receiver, /^arctic-tun-in/)];
-  return [{ name: way.name, count, ends, warmup: 0, load, samples: [] }];
-}
-
 async function sample({ name, ends, warmup, load }: Candidate): Promise<Sample> {
   const readAfter = async (seconds: number) => {
     await sleep(seconds * 1_000);
@@ -149,15 +122,10 @@ function budgetCells({ samples, ends }: Candidate, share: number): string[] {
 }
 
 /** Every round visits every candidate. Without `share` the threads have no quota. */
-async function compare(
-  title: string,
-  make: typeof relays,
-  counts: readonly number[],
-  share?: number,
-): Promise<void> {
+async function compare(counts: readonly number[], share?: number): Promise<void> {
   const emulated = share !== undefined;
   const all: Candidate[] = [];
-  for (const count of counts) all.push(...(await make(count, emulated)));
+  for (const count of counts) all.push(...(await relays(count, emulated)));
   for (let round = 0; round < ROUNDS; round += 1) {
     for (const one of all) {
       const taken = await (share === undefined
@@ -172,7 +140,7 @@ async function compare(
   const rates = (name: string, count: number): number[] =>
     all.find((one) => one.name === name && one.count === count)?.samples.map(({ mbit }) => mbit) ?? [];
   printHead(
-    `${title}, ${FLOWS} flows, ${emulated ? `emulated: ${share} of a core for each thread` : 'no quota'}`,
+    `Relay, ${FLOWS} flows, ${emulated ? `emulated: ${share} of a core for each thread` : 'no quota'}`,
     ...['threads', 'by', 'Mbit/s', 'to one thread', 'Arctic to it', 'CPU, s/GB'],
     ...(emulated ? ['budget used: sender, receiver', 'machine idle', 'limit'] : []),
   );
@@ -195,10 +163,8 @@ async function compare(
 }
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
-  relay: () => compare('Relay', relays, COUNTS, SHARE),
-  cost: () => compare('Relay', relays, [1, 2]),
-  tunnel: () => compare('Tunnel', tunnels, COUNTS, TUNNEL_SHARE),
-  'tunnel-cost': () => compare('Tunnel', tunnels, [1, 2]),
+  relay: () => compare(COUNTS, SHARE),
+  cost: () => compare([1, 2]),
 };
 const parts = (options.parts?.split(',') ?? Object.keys(PARTS)).map((name) => {
   const part = PARTS[name];

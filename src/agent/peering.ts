@@ -6,10 +6,12 @@ import { createWitness } from '../../events/proof/witness.ts';
 import { createCopies } from '../audit/copies.ts';
 import { placeOf } from '../commands/announcement.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import { threadsFor } from '../engines/tproxy/relay-options.ts';
 import { createGossip, type GossipDeps, type GossipService } from '../gossip/gossip.ts';
 import { createHistoryMark } from '../gossip/history-mark.ts';
 import type { Report } from '../gossip/machine/core.ts';
 import { createMembershipWatch } from '../gossip/membership-watch.ts';
+import { usableCpus } from '../host/cgroup-limits.ts';
 import { readRoutedNetworks } from '../host/routed-networks.ts';
 import {
   createMarkedConnector,
@@ -74,7 +76,7 @@ export async function wirePeering(core: Core, { rewind }: Pick<GossipDeps, 'rewi
           port: settings.tunnelPort,
           ownMark: MARK.own,
           aegis: settings.tunnelAegis,
-          threads: settings.tunnelThreads,
+          threads: settings.tunnelThreads ?? threadsFor(usableCpus()),
         },
         {
           addon,

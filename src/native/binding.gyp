@@ -24,7 +24,6 @@
         "sockets.cc",
         "tunnel/addon_tunnel.cc",
         "tunnel/datagram.cc",
-        "tunnel/delivery.cc",
         "tunnel/egress.cc",
         "tunnel/gauge.cc",
         "tunnel/ingress.cc",
@@ -40,6 +39,7 @@
         "tunnel/sender_repair.cc",
         "tunnel/shaper.cc",
         "tunnel/spread.cc",
+        "tunnel/steering.cc",
         "tunnel/table.cc",
         "tunnel/table_slot.cc"
       ]

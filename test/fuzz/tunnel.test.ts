@@ -23,7 +23,7 @@ const seed = String(firstSeed(1));
 const builder = createBuilder();
 t.teardown(() => builder.remove());
 
-t.test('tables change under traffic without a data race', { timeout: 600_000 }, async (t) => {
+t.test('peers, keys and paths change under traffic without a data race', { timeout: 600_000 }, async (t) => {
   const program = builder.program('threads', ['threads.cc'], 'thread', WHOLE);
   // ThreadSanitizer of older compilers does not start under full address space randomisation.
   for (const threads of ['1', '4'])

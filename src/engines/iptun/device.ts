@@ -3,9 +3,7 @@ import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type NativeAddon, systemCall } from '../../native/addon.ts';
 
 /** linux/if_tun.h */
-const IFF_MULTI_QUEUE = 0x100;
 const IFF_VNET_HDR = 0x4000;
-const IFF_TUN_EXCL = 0x8000;
 
 /**
  * The IPv4 dummy address (RFC 7600 4.8). The kernel takes a packet's source for spoofed on a device that has no address, also where
@@ -20,16 +18,10 @@ export interface HeldDevice {
   readonly name: string;
   readonly index: number;
   readonly fd: number;
-  /** With several threads, a descriptor for each to read from; `fd` then only writes. */
-  readonly queues: readonly number[];
   /** Of this opening, for the native side to tell it from an earlier one. */
   readonly token: number;
   /** The kernel takes several UDP packets in one write (Linux 6.2). */
   readonly udpFrames: boolean;
-}
-
-export function closeDevice(addon: NativeAddon, { fd, queues }: Pick<HeldDevice, 'fd' | 'queues'>): void {
-  for (const one of [fd, ...queues]) addon.close(one);
 }
 
 export const aliasOf = (peerId: string): string => `arctic:tunnel:${peerId}`;
@@ -57,23 +49,16 @@ export async function openDevice(
     readonly peerId: string;
     readonly mtu: number;
     readonly token: number;
-    readonly threads: number;
   },
 ): Promise<HeldDevice> {
-  const open = (flags: number): number =>
-    systemCall('TUNSETIFF', addon.openTun(wanted.name, IFF_VNET_HDR | flags), wanted.name);
-  const several = wanted.threads > 1;
-  // Without IFF_TUN_EXCL the descriptor would join another program's device of this name.
-  const fd = open(several ? IFF_MULTI_QUEUE | IFF_TUN_EXCL : 0);
-  const queues: number[] = [];
+  const fd = systemCall('TUNSETIFF', addon.openTun(wanted.name, IFF_VNET_HDR), wanted.name);
   try {
-    while (several && queues.length < wanted.threads) queues.push(open(IFF_MULTI_QUEUE));
     const udpFrames = systemCall('TUNSETOFFLOAD', addon.tunnelPrepareTun(fd), wanted.name) === 1;
     const index = systemCall('if_nametoindex', addon.interfaceIndex(wanted.name), wanted.name);
     await setUpDevice(rt, index, wanted);
-    return { peerId: wanted.peerId, name: wanted.name, index, fd, queues, token: wanted.token, udpFrames };
+    return { peerId: wanted.peerId, name: wanted.name, index, fd, token: wanted.token, udpFrames };
   } catch (error) {
-    closeDevice(addon, { fd, queues });
+    addon.close(fd);
     throw error;
   }
 }

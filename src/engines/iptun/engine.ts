@@ -12,7 +12,7 @@ import type {
   TunnelPolicy,
 } from './contract.ts';
 import { Deadlines } from './deadlines.ts';
-import { closeDevice, isIntact, openDevice, setUpDevice } from './device.ts';
+import { isIntact, openDevice, setUpDevice } from './device.ts';
 import { defaultAead, Keyring } from './keyring.ts';
 import { PeerPaths } from './peer-paths.ts';
 import { encodedOf, look, newPeerState, type PeerState, restsUntil, steer, wipeKeys } from './peer-state.ts';
@@ -289,7 +289,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     state.device = undefined;
     tellDevice(device.peerId);
     // The threads hold the queue a moment longer; deleting the device ends it at once.
-    closeDevice(addon, device);
+    addon.close(device.fd);
     await rt.deleteLink(device.index);
   }
 
@@ -308,7 +308,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (device !== undefined) {
       state.device = undefined;
       tellDevice(device.peerId);
-      closeDevice(addon, device);
+      addon.close(device.fd);
       if (present.has(device.index)) await rt.deleteLink(device.index);
     }
     tokens += 1;
@@ -317,7 +317,6 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       peerId: wanted.peerId,
       mtu: state.fit.mtu,
       token: tokens,
-      threads,
     });
     tellDevice(wanted.peerId, state.device.fd);
   }

@@ -51,7 +51,7 @@ export interface SnapshotPaths {
 
 export interface SnapshotPeer {
   readonly id: number;
-  readonly tun: Pick<HeldDevice, 'fd' | 'queues' | 'token' | 'udpFrames'> | undefined;
+  readonly tun: Pick<HeldDevice, 'fd' | 'token' | 'udpFrames'> | undefined;
   readonly policy: number;
   /** Bytes of UDP payload. */
   readonly largestDatagram: number;
@@ -147,7 +147,6 @@ export function encodePeer(peer: SnapshotPeer): Buffer {
   out.u32(peer.policy);
   out.u16(peer.largestDatagram);
   out.u16(peer.tun?.udpFrames === true ? 1 : 0);
-  for (const queue of peer.tun?.queues ?? []) out.u32(queue);
   encodePaths(out, peer.paths);
   out.u8(peer.send === undefined ? 0 : 1);
   if (peer.send !== undefined) {

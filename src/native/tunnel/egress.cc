@@ -29,41 +29,36 @@ Pace PaceOf(const Limit& limit) {
 
 }  // namespace
 
-Egress::Egress(bool aegis, size_t number, std::deque<TableSlot>* slots, Bell* bell)
-    : number_(number), slots_(*slots), bell_(*bell), sender_(aegis, number), pacer_(&sender_, number, slots) {}
-
 Egress::~Egress() {
   if (epoll_ >= 0) close(epoll_);
 }
 
 void Egress::Adopt() {
-  if (!slots_[number_].Take(&table_)) return;
+  if (!slot.Take(&table_)) return;
   if (epoll_ >= 0) close(epoll_);
   epoll_ = epoll_create1(EPOLL_CLOEXEC);
   epoll_event event{};
   event.events = EPOLLIN;
   event.data.u32 = kWakeUp;
-  epoll_ctl(epoll_, EPOLL_CTL_ADD, slots_[number_].fd(), &event);
+  epoll_ctl(epoll_, EPOLL_CTL_ADD, slot.fd(), &event);
   limited_.clear();
   pacer_.Keep(table_.get());
   if (!table_) return;
   for (uint32_t i = 0; i < table_->peers.size(); ++i) {
     const PeerEntry& entry = table_->peers[i];
-    for (const auto& [service, limit] : entry.limits)
-      if (limit->sender == number_) limited_.emplace_back(&entry, limit.get());
+    for (const auto& [service, limit] : entry.limits) limited_.emplace_back(&entry, limit.get());
     if (!entry.tun) continue;
     event.data.u32 = i;
-    epoll_ctl(epoll_, EPOLL_CTL_ADD, entry.tun->queue(number_), &event);
+    epoll_ctl(epoll_, EPOLL_CTL_ADD, entry.tun->fd, &event);
   }
 }
 
 void Egress::Abandon(const PeerEntry& entry) {
-  epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->queue(number_), nullptr);
+  epoll_ctl(epoll_, EPOLL_CTL_DEL, entry.tun->fd, nullptr);
 }
 
 void Egress::Run() {
   std::vector<epoll_event> events(64);
-  TableSlot& slot = slots_[number_];
   while (!slot.stopped()) {
     Adopt();
     const int timeout = Shape();
@@ -85,8 +80,7 @@ void Egress::Run() {
       if ((events[i].events & EPOLLIN) != 0) Visit(entry, budget);
       else Abandon(entry);
     }
-    if (woken) pacer_.Keep(table_.get());
-    if (woken && number_ == 0) {
+    if (woken) {
       // A signal may be for a peer or a key of a table that came with it.
       Adopt();
       for (const PeerEntry& entry : table_->peers)
@@ -124,12 +118,12 @@ void Egress::Visit(const PeerEntry& entry, size_t budget) {
 bool Egress::Fill(const PeerEntry& entry, size_t* budget) {
   const uint64_t now = filled_ns_ = MonotonicNanoseconds();
   bool in_order = !entry.limits.empty();
-  for (const PathEntry& one : entry.paths) in_order |= Microseconds(now) < one.path->line.held_until.load(std::memory_order_relaxed);
+  for (const PathEntry& one : entry.paths) in_order |= Microseconds(now) < one.path->line.held_until;
   bool more = false;
   while (uint8_t* frame = waiting_.Room()) {
     more = *budget > 0;
     if (!more) break;
-    const ssize_t got = read(entry.tun->queue(number_), frame, FrameQueue::kRoom);
+    const ssize_t got = read(entry.tun->fd, frame, FrameQueue::kRoom);
     if (got < 0) {
       if (errno == EINTR) continue;
       if (errno != EAGAIN) Abandon(entry);
@@ -193,8 +187,7 @@ void Egress::Frame(const PeerEntry& entry, uint8_t* frame, size_t length, Label 
 
 uint8_t Egress::Place(const PeerEntry& entry, uint32_t flow, size_t length) {
   const int64_t now = Microseconds(filled_ns_);
-  std::lock_guard<std::mutex> guard(entry.spread->mutex);
-  Spread& spread = entry.spread->spread;
+  Spread& spread = *entry.spread;
   if (spread.IsDue(now)) {
     std::vector<Spread::Way> ways;
     for (const PathEntry& one : entry.paths) {
@@ -211,11 +204,8 @@ uint8_t Egress::Place(const PeerEntry& entry, uint32_t flow, size_t length) {
 }
 
 void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segments, Label label) {
-  std::lock_guard<std::mutex> guard(limit.mutex);
-  // Read under the lock, so that the shaper's time never goes back.
   const uint64_t now = MonotonicNanoseconds();
   limit.shaper.SetPace(PaceOf(limit));
-  if (limit.shaper.empty() && limit.sender != number_) slots_[limit.sender].Wake();
   for (size_t i = 0; i < segments.count(); ++i) limit.shaper.Push(Cut(segments, i, label), now);
   Add(entry.peer->totals.dropped_limit, limit.shaper.TakeDropped());
 }
@@ -223,16 +213,14 @@ void Egress::Enqueue(const PeerEntry& entry, Limit& limit, const Segmenter& segm
 int Egress::Shape() {
   uint64_t wait_ns = UINT64_MAX;
   for (const auto& [entry, limit] : limited_) {
-    std::unique_lock<std::mutex> lock(limit->mutex);
     Shaper& shaper = limit->shaper;
     if (shaper.empty()) continue;
     shaper.SetPace(PaceOf(*limit));
-    shaper.Charge(limit->uncharged.exchange(0, std::memory_order_relaxed));
+    shaper.Charge(std::exchange(limit->uncharged, 0));
     const uint64_t now = MonotonicNanoseconds();
     while (auto packet = shaper.Pop(now)) pacer_.Forward(*entry, std::move(*packet), 0);
     Add(entry->peer->totals.dropped_limit, shaper.TakeDropped());
     if (!shaper.empty()) wait_ns = std::min(wait_ns, shaper.Wait());
-    lock.unlock();
     pacer_.EndBatch(*entry);
   }
   wait_ns = std::min(wait_ns, pacer_.TendKept());

@@ -11,36 +11,32 @@
 
 namespace arctic::tunnel {
 
-Ingress::Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries, Bell* bell)
-    : ports_(*ports), aegis_(aegis), totals_(totals), egress_(egress), deliveries_(*deliveries), bell_(*bell),
-      buffers_(kSlots * kBuffer) {
+Ingress::Ingress(size_t number, Ports* ports, bool aegis, SocketTotals* totals, std::deque<Egress>* egress, Bell* bell)
+    : number_(number), ports_(*ports), aegis_(aegis), totals_(totals), egress_(*egress), bell_(*bell), buffers_(kSlots * kBuffer) {
   for (size_t slot = kSlots; slot-- > 0;) free_.push_back(slot);
 }
 
 void Ingress::Run() {
-  pollfd watched[3] = {{ports_.first(), POLLIN, 0}, {slot.fd(), POLLIN, 0}, {ports_.fresh(), POLLIN, 0}};
+  pollfd watched[3] = {{ports_.listener(number_), POLLIN, 0}, {slot.fd(), POLLIN, 0}, {ports_.fresh(number_), POLLIN, 0}};
   size_t turns = 0;
   while (!slot.stopped()) {
     const int timeout = ExpireGroups();
-    for (Delivery& delivery : deliveries_) delivery.Wake();
+    slot.Return(&table_);
     if (sleeps_.Wait(timeout, [&](int most) { return poll(watched, 3, most); }) < 0 && errno != EINTR) return;
     if ((watched[1].revents & POLLIN) != 0) slot.Drain();
     slot.Take(&table_);
     bool fresh = (watched[2].revents & POLLIN) != 0;
     if ((watched[0].revents & (POLLIN | POLLERR)) == 0 && !fresh) continue;
-    frames_since_sleep_ = 0;
     do {
       // Under a backlog the ports take turns at the free slots.
       const bool fresh_first = turns % 2 == 0;
       if (!fresh_first) Receive(nullptr);
-      if (std::exchange(fresh, true)) ports_.EachReadable([this](const auto& socket) { Receive(socket); }, [this](Link& link) { ReceiveFrom(link); });
+      if (std::exchange(fresh, true)) ports_.EachReadable(number_, [this](const auto& socket) { Receive(socket); }, [this](Link& link) { ReceiveFrom(link); });
       if (fresh_first) Receive(nullptr);
       turns += 1;
       Work();
       usage.Commit();
       bell_.Ring();
-      // Wake-ups are expensive, and a backlog means that this thread is the bottleneck: one for each turn.
-      if (!deliveries_.empty()) deliveries_[turns % deliveries_.size()].Wake();
       entry_ = nullptr;
       slot.Take(&table_);
     } while (!waiting_.empty() && !slot.stopped());
@@ -48,7 +44,7 @@ void Ingress::Run() {
 }
 
 void Ingress::Receive(const std::shared_ptr<Socket>& fresh) {
-  const int socket = fresh ? fresh->fd : ports_.first();
+  const int socket = fresh ? fresh->fd : ports_.listener(number_);
   mmsghdr headers[kBatch];
   UdpEnvelope envelopes[kBatch];
   size_t overtaken = 0;
@@ -141,8 +137,10 @@ bool Ingress::MayOpen(const uint8_t* bytes, size_t length) {
   DatagramHeader header;
   if (!Known(bytes, length, &header)) return false;
   const auto [begin, end] = table_->receiving.equal_range(header.index);
-  for (auto it = begin; it != end; ++it)
+  for (auto it = begin; it != end; ++it) {
+    const std::lock_guard lock(table_->peers[it->second.entry].peer->receiving);
     if (it->second.key->MayAccept(header)) return true;
+  }
   for (auto it = begin; it != end; ++it) Add(table_->peers[it->second.entry].peer->totals.replayed, 1);
   return false;
 }
@@ -159,6 +157,7 @@ void Ingress::Datagram(uint8_t* bytes, size_t length, const Message& arrival) {
     const PeerEntry& entry = table_->peers[it->second.entry];
     ReceiveKey& key = *it->second.key;
     Totals& totals = entry.peer->totals;
+    const std::lock_guard lock(entry.peer->receiving);
     if (!key.MayAccept(header)) {
       Add(totals.replayed, 1);
       continue;
@@ -232,7 +231,7 @@ void Ingress::OnProbe(const PeerEntry& entry, const DatagramHeader& header, cons
     }
   }
   entry.peer->Queue(answer, entry.paths.size());
-  egress_->Wake();
+  egress_[entry.peer->home].slot.Wake();
 }
 
 void Ingress::OnAnswer(const PeerEntry& entry, const DatagramHeader& header, const Message& arrival, const uint8_t* text, size_t length) {
@@ -270,12 +269,14 @@ void Ingress::Deliver(const Packet& first, const iovec* parts, int count, size_t
     const uint8_t *client = use_.answer ? first.dest : first.source, *server = use_.answer ? first.source : first.dest;
     usage.Note({use_.service, entry_->peer->id, !use_.answer}, client, {server, use_.protocol, use_.port}, first.address_length, {0, bytes});
   }
-  const Arrival arrival{entry_, packets, bytes};
-  if (deliveries_.empty()) return WriteFrame(arrival, parts, count);
-  const uint64_t flow = FlowHash(entry_->peer->id, first, static_cast<const uint8_t*>(parts[1].iov_base), parts[1].iov_len);
-  Delivery& delivery = deliveries_[flow % deliveries_.size()];
-  if (++frames_since_sleep_ <= kMostDirect && delivery.Idle()) WriteFrame(arrival, parts, count);
-  else delivery.Push(table_, arrival, parts, count);
+  Totals& totals = entry_->peer->totals;
+  ssize_t written;
+  do {
+    written = writev(entry_->tun->fd, parts, count);
+  } while (written < 0 && errno == EINTR);
+  if (written < 0) return Add(totals.undelivered, packets);
+  Add(totals.received_packets, packets);
+  Add(totals.received_bytes, bytes);
 }
 
 }  // namespace arctic::tunnel

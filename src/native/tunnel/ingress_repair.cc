@@ -18,7 +18,7 @@ void Ingress::Decode(const PeerEntry& entry, const std::shared_ptr<ReceiveKey>& 
   Inbound& inbound = key->InboundOf(arrival.header);
   Peer& peer = *entry.peer;
   const bool is_listed = std::any_of(open_.begin(), open_.end(), [&](const OpenGroup& one) { return one.inbound == &inbound; });
-  const auto is_of_peer = [&](const OpenGroup& one) { return one.peer == peer.id; };
+  const auto is_of_peer = [&](const OpenGroup& one) { return one.peer == entry.peer; };
   const bool may_open = is_listed || std::count_if(open_.begin(), open_.end(), is_of_peer) < kMaxOpenDecoders;
   const size_t from = ready_.size();
   LossReport& report = peer.arrivals[IndexOf(arrival.header.path)].report;
@@ -28,7 +28,7 @@ void Ingress::Decode(const PeerEntry& entry, const std::shared_ptr<ReceiveKey>& 
     report.arrived += arrival.header.place.kind == GroupPlace::kLoad ? 1 : 0;
   }
   for (size_t at = from; at < ready_.size(); ++at) report.repaired += ready_[at].repaired ? 1 : 0;
-  if (!is_listed && inbound.decoder.is_open()) open_.push_back({key, &inbound, peer.id});
+  if (!is_listed && inbound.decoder.is_open()) open_.push_back({key, &inbound, entry.peer});
   DeliverReady(&entry, from);
 }
 
@@ -44,7 +44,8 @@ int Ingress::ExpireGroups() {
   if (open_.empty() && ready_.empty()) return -1;
   const int64_t now = Microseconds(MonotonicNanoseconds());
   int64_t next = RepairDecoder::kNever;
-  for (const OpenGroup& one : open_) {
+  for (OpenGroup& one : open_) {
+    const std::lock_guard lock(one.peer->receiving);
     RepairDecoder& decoder = one.inbound->decoder;
     if (decoder.DueAt() <= now) {
       // The loads of a key that has been retired are dropped.
@@ -55,8 +56,9 @@ int Ingress::ExpireGroups() {
       DeliverReady(found == end ? nullptr : &table_->peers[found->second.entry], from);
     }
     next = std::min(next, decoder.DueAt());
+    if (!decoder.is_open()) one.inbound = nullptr;
   }
-  const auto is_closed = [](const OpenGroup& one) { return !one.inbound->decoder.is_open(); };
+  const auto is_closed = [](const OpenGroup& one) { return one.inbound == nullptr; };
   open_.erase(std::remove_if(open_.begin(), open_.end(), is_closed), open_.end());
   unpacker_.Flush();
   usage.Commit();

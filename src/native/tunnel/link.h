@@ -1,6 +1,6 @@
 // The TCP connection that carries a path's datagrams in place of UDP. The relay has made it and authenticated its other end.
 //
-// Any egress thread sends. The ingress thread receives, and continues a send for which the socket had no room.
+// The peer's egress thread sends. Its ingress thread receives, and continues a send for which the socket had no room.
 //
 // The acceptor greets first and the dialer replies, and each end uses the link once it is greeted. So no datagram arrives while
 // the relay still reads the socket, and a dialer that no longer needs the link closes it unused.

@@ -63,10 +63,6 @@ int PrepareTun(int fd) {
   int length = sizeof(VnetHeader);
   ifreq request{};
   if (ioctl(fd, TUNGETIFF, &request) < 0) return -errno;
-  if ((request.ifr_flags & IFF_MULTI_QUEUE) != 0) {
-    request.ifr_flags = IFF_DETACH_QUEUE;
-    if (ioctl(fd, TUNSETQUEUE, &request) < 0) return -errno;
-  }
   const int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   if (control >= 0) {
     request.ifr_qlen = kQueueLength;
@@ -83,42 +79,48 @@ int PrepareTun(int fd) {
 int Loop::Start(int socket, bool aegis, size_t threads, std::shared_ptr<line::Atlas> atlas) {
   if (bell_.fd() < 0) return -EMFILE;
   ports_ = std::make_unique<Ports>();
-  if (const int failed = ports_->Start(socket)) return failed;
+  if (const int failed = ports_->Start(socket, threads)) return failed;
   const bool usable = aegis && HasAegis();
   builder_ = TableBuilder(threads, std::move(atlas), [this] { return ports_->OpenShared(); });
   for (size_t i = 0; i < threads; ++i) {
-    egress_slots_.emplace_back();
-    egress_.emplace_back(usable, i, &egress_slots_, &bell_);
-    if (threads > 1) deliveries_.emplace_back();
+    egress_.emplace_back(usable, &bell_);
+    ingress_.emplace_back(i, ports_.get(), usable, &totals_, &egress_, &bell_);
   }
-  ingress_ = std::make_unique<Ingress>(ports_.get(), usable, &totals_, &egress_slots_[0], &deliveries_, &bell_);
+  parts_.resize(threads);
   Publish(std::make_shared<const Table>());
-  for (size_t i = 0; i < threads; ++i) threads_.push_back(Spawn("arctic-tun-out", i, &egress_[i]));
-  for (size_t i = 0; i < deliveries_.size(); ++i) threads_.push_back(Spawn("arctic-tun-in", i + 1, &deliveries_[i]));
-  ingress_thread_ = Spawn("arctic-tun-in", 0, ingress_.get());
+  for (size_t i = 0; i < threads; ++i) {
+    threads_.push_back(Spawn("arctic-tun-out", i, &egress_[i]));
+    threads_.push_back(Spawn("arctic-tun-in", i, &ingress_[i]));
+  }
   running_ = true;
   return 0;
 }
 
+// A peer's new key wakes only that peer's egress thread. An ingress thread takes the table with its next datagram.
 void Loop::Publish(const std::shared_ptr<const Table>& table) {
-  for (TableSlot& slot : egress_slots_) slot.Put(table);
-  ingress_->slot.Put(table);
+  ports_->Steer(*table);
+  for (size_t i = 0; i < egress_.size(); ++i) {
+    Table part{{}, {}, table->treatments};
+    for (const PeerEntry& entry : table->peers)
+      if (entry.peer->home == i) part.peers.push_back(entry);
+    if (parts_[i] && parts_[i]->peers == part.peers && parts_[i]->treatments == part.treatments) continue;
+    parts_[i] = std::make_shared<const Table>(std::move(part));
+    egress_[i].slot.Put(parts_[i]);
+    egress_[i].slot.Wake();
+  }
+  for (Ingress& ingress : ingress_) ingress.slot.Put(table);
 }
 
 void Loop::Stop() {
   if (!running_) return;
   running_ = false;
-  for (TableSlot& slot : egress_slots_) slot.Stop();
-  ingress_->slot.Stop();
-  // The ingress thread may be waiting for a delivery thread.
-  ingress_thread_.join();
-  for (Delivery& delivery : deliveries_) delivery.Stop();
+  for (Egress& egress : egress_) egress.slot.Stop();
+  for (Ingress& ingress : ingress_) ingress.slot.Stop();
   for (std::thread& thread : threads_) thread.join();
   threads_.clear();
-  ingress_.reset();
-  deliveries_.clear();
+  ingress_.clear();
   egress_.clear();
-  egress_slots_.clear();
+  parts_.clear();
   builder_ = TableBuilder();
   ports_.reset();
 }
@@ -147,12 +149,13 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
   Signal probe{path, kProbe, size, ticket};
   const int64_t now = Microseconds(MonotonicNanoseconds());
   one->path->Expire(now);
-  const auto fresh = target == Target::kFresh ? ports_->OpenFresh() : nullptr;
+  const size_t home = found->second.peer->home;
+  const auto fresh = target == Target::kFresh ? ports_->OpenFresh(home) : nullptr;
   if (target == Target::kFresh && !fresh) return false;
   if (target == Target::kUdp) probe.to.emplace(one->path->udp_ends());
   else if (target != Target::kCurrent) probe.to.emplace(fresh ? one->path->Try(fresh, now) : one->path->ends(true));
   found->second.peer->Queue(probe, paths.size());
-  egress_slots_[0].Wake();
+  egress_[home].slot.Wake();
   return true;
 }
 
@@ -161,7 +164,7 @@ bool Loop::Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer) {
   if (!running_ || found == builder_.known().end()) return false;
   for (const PathEntry& one : found->second.paths) {
     if (one.path->number != path) continue;
-    one.path->Attach(fd < 0 ? nullptr : ports_->OpenLink(fd, is_dialer));
+    one.path->Attach(fd < 0 ? nullptr : ports_->OpenLink(fd, is_dialer, found->second.peer->home));
     return true;
   }
   return false;
@@ -170,7 +173,7 @@ bool Loop::Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer) {
 std::string Loop::TakeUsage() {
   Usage::Taken taken;
   for (Egress& egress : egress_) egress.usage().Take(&taken);
-  if (ingress_) ingress_->usage.Take(&taken);
+  for (Ingress& ingress : ingress_) ingress.usage.Take(&taken);
   return UsageJson(taken, [](uint32_t number) { return std::to_string(number); });
 }
 

@@ -1,8 +1,7 @@
 // The tunnel's threads. They never enter V8.
 //
-// Each egress thread reads its own queue of every TUN device, seals and sends. One ingress thread receives and opens: a peer's
-// datagrams are one UDP flow on each path, under one replay window, and their inner flows are unknown until they are open. With several egress
-// threads, as many delivery threads write to the TUN devices for it. A flow keeps its thread in both directions.
+// Each peer has one egress and one ingress thread, which keeps its packets in order. The egress thread reads the peer's TUN device,
+// seals and sends. The ingress thread receives on a socket of its own, opens, and writes to the device.
 #pragma once
 
 #include <sys/socket.h>
@@ -19,7 +18,6 @@
 #include "../base/usage.h"
 #include "bell.h"
 #include "datagram.h"
-#include "delivery.h"
 #include "flows.h"
 #include "pacer.h"
 #include "ports.h"
@@ -31,11 +29,12 @@ namespace arctic::tunnel {
 
 class Egress {
  public:
-  // `slots`: of all egress threads, by number.
-  Egress(bool aegis, size_t number, std::deque<TableSlot>* slots, Bell* bell);
+  Egress(bool aegis, Bell* bell) : bell_(*bell), sender_(aegis) {}
   ~Egress();
   void Run();
   Usage& usage() { return sender_.usage; }
+  // Its table has only its own peers.
+  TableSlot slot;
 
  private:
   // What is sent between two looks at the device, little enough that small flows hardly wait. A frame of 64 KiB is slightly more
@@ -60,12 +59,9 @@ class Egress {
   // Sends the packets that this thread's limits and lines allow now. Answers the milliseconds until the next one, or -1.
   int Shape();
 
-  size_t number_;
-  std::deque<TableSlot>& slots_;
   Bell& bell_;
   int epoll_ = -1;
   std::shared_ptr<const Table> table_;
-  // The limits that this thread sends for.
   std::vector<std::pair<const PeerEntry*, Limit*>> limited_;
   FrameQueue waiting_;
   ShortSleeps sleeps_;
@@ -73,12 +69,12 @@ class Egress {
   // When frames were last read.
   uint64_t filled_ns_ = 0;
   Sender sender_;
-  Pacer pacer_;
+  Pacer pacer_{&sender_};
 };
 
 class Ingress : private Receiver {
  public:
-  Ingress(Ports* ports, bool aegis, SocketTotals* totals, TableSlot* egress, std::deque<Delivery>* deliveries, Bell* bell);
+  Ingress(size_t number, Ports* ports, bool aegis, SocketTotals* totals, std::deque<Egress>* egress, Bell* bell);
   void Run();
   TableSlot slot;
   Usage usage;
@@ -93,8 +89,6 @@ class Ingress : private Receiver {
   static constexpr size_t kMostBytes = 240 * 1024;
   // Overtaking messages taken at a time, so that they cannot keep the others waiting for good.
   static constexpr size_t kMostOvertaking = 16;
-  // Frames that this thread writes itself after a sleep: waking a delivery thread takes longer than so few writes.
-  static constexpr size_t kMostDirect = 4;
 
   struct Message : UdpArrival {
     // Null for the tunnel's port.
@@ -133,20 +127,19 @@ class Ingress : private Receiver {
   struct OpenGroup {
     std::shared_ptr<ReceiveKey> key;
     Inbound* inbound;
-    uint32_t peer;
+    std::shared_ptr<Peer> peer;
   };
   std::vector<OpenGroup> open_;
   // The decoders' output, which lasts until the unpacker has been flushed.
   RepairDecoder::Ready ready_;
 
   ShortSleeps sleeps_;
+  const size_t number_;
   Ports& ports_;
   bool aegis_;
   SocketTotals* totals_;
-  TableSlot* egress_;
-  std::deque<Delivery>& deliveries_;
+  std::deque<Egress>& egress_;
   Bell& bell_;
-  size_t frames_since_sleep_ = 0;
   std::shared_ptr<const Table> table_;
   const PeerEntry* entry_ = nullptr;
   // Of the frame that the unpacker collects.
@@ -165,7 +158,7 @@ enum class Target : uint8_t { kCurrent, kConfigured, kFresh, kUdp };
 // All threads over one bound UDP socket, of which it holds its own descriptor.
 class Loop {
  public:
-  // 0 or -errno. `aegis`: offer AEGIS-128L where the processor has it, and take it up. `threads`: egress threads, from 1.
+  // 0 or -errno. `aegis`: offer AEGIS-128L where the processor has it, and take it up. `threads`: for each direction, from 1.
   int Start(int socket, bool aegis, size_t threads, std::shared_ptr<line::Atlas> atlas);
   void Stop();
   ~Loop() { Stop(); }
@@ -195,19 +188,15 @@ class Loop {
   Readings readings_;
   Bell bell_;
   TableBuilder builder_;
-  std::deque<TableSlot> egress_slots_;
   std::deque<Egress> egress_;
-  std::deque<Delivery> deliveries_;
-  std::unique_ptr<Ingress> ingress_;
-  std::thread ingress_thread_;
+  std::deque<Ingress> ingress_;
+  // The last table of each egress thread.
+  std::vector<std::shared_ptr<const Table>> parts_;
   std::vector<std::thread> threads_;
 };
 
 // Readies a TUN descriptor opened with IFF_VNET_HDR: header length, checksum and segmentation offloads. 1 with UDP segmentation,
 // 0 without, or -errno.
-//
-// The descriptor of a multi-queue device is detached, and serves only for writing. A write to an attached queue would move the
-// flow's other direction to that queue, ahead of its waiting packets.
 int PrepareTun(int fd);
 
 }  // namespace arctic::tunnel

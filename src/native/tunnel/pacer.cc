@@ -21,13 +21,8 @@ void Pacer::Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t fla
   Path& path = *entry.paths[packet.label.path].path;
   Line& line = path.line;
   if (line.holds()) {
-    // Another thread may send this packet at once, so the earlier ones leave first.
-    sender_.Flush();
-    std::lock_guard<std::mutex> guard(line.mutex);
-    if (line.holds()) {
-      batch_[packet.label.path].held = true;
-      return line.shaper.Push(std::move(packet), MonotonicNanoseconds());
-    }
+    batch_[packet.label.path].held = true;
+    return line.shaper.Push(std::move(packet), MonotonicNanoseconds());
   }
   sender_.Aim(entry, path, flags);
   sender_.Append(packet);
@@ -38,11 +33,10 @@ void Pacer::EndBatch(const PeerEntry& entry) {
   for (size_t at = 0; at < entry.paths.size(); ++at) {
     Path& path = *entry.paths[at].path;
     const auto [traffic, held] = std::exchange(batch_[at], {});
-    const auto& heeds_at = traffic == Traffic::kBulk ? path.line.heeds_bulk_at : path.line.heeds_sparse_at;
+    const int64_t heeds_at = traffic == Traffic::kBulk ? path.line.heeds_bulk_at : path.line.heeds_sparse_at;
     const bool repairs = path.repair.is_on.load(std::memory_order_relaxed) ||
                          path.sent_loads.load(std::memory_order_relaxed) > path.line.heeds_loads.load(std::memory_order_relaxed);
-    if (held || repairs ||
-        (traffic != Traffic::kNone && Microseconds(MonotonicNanoseconds()) >= heeds_at.load(std::memory_order_relaxed)))
+    if (held || repairs || (traffic != Traffic::kNone && Microseconds(MonotonicNanoseconds()) >= heeds_at))
       Tend(entry, path, traffic);
   }
 }
@@ -52,8 +46,7 @@ void Pacer::Keep(const Table* table) {
   if (table == nullptr) return;
   for (const PeerEntry& entry : table->peers) {
     for (const PathEntry& one : entry.paths) {
-      const Line& line = one.path->line;
-      if (line.keeper == thread_ && line.due_at.load() != Gauge::kNever) kept_.emplace_back(&entry, one.path.get());
+      if (one.path->line.due_at != Gauge::kNever) kept_.emplace_back(&entry, one.path.get());
     }
   }
 }
@@ -62,11 +55,11 @@ uint64_t Pacer::TendKept() {
   uint64_t wait_ns = UINT64_MAX;
   for (const auto& [entry, path] : kept_) {
     const int64_t now = Microseconds(MonotonicNanoseconds());
-    if (now >= path->line.due_at.load()) Tend(*entry, *path, Traffic::kNone);
-    const int64_t due_at = path->line.due_at.load();
+    if (now >= path->line.due_at) Tend(*entry, *path, Traffic::kNone);
+    const int64_t due_at = path->line.due_at;
     if (due_at != Gauge::kNever) wait_ns = std::min(wait_ns, static_cast<uint64_t>(std::max<int64_t>(due_at - now, 0)) * 1000);
   }
-  const auto rests = [](const auto& kept) { return kept.second->line.due_at.load() == Gauge::kNever; };
+  const auto rests = [](const auto& kept) { return kept.second->line.due_at == Gauge::kNever; };
   kept_.erase(std::remove_if(kept_.begin(), kept_.end(), rests), kept_.end());
   return wait_ns;
 }
@@ -83,8 +76,8 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
   const int64_t now = Microseconds(now_ns);
   gauge.Notice(now, traffic);
   const std::optional<Pace> pace = gauge.Allow(now, path.sent(), headers, gauge.Weigh(now, shaper.claims()));
-  if (pace) line.held_until.store(Gauge::kNever, std::memory_order_release);
-  const uint64_t parity = path.repair.uncharged.exchange(0, std::memory_order_relaxed);
+  if (pace) line.held_until = Gauge::kNever;
+  const uint64_t parity = std::exchange(path.repair.uncharged, 0);
   if (line.holds()) {
     shaper.Charge(parity);
     Pace draining = shaper.pace();
@@ -94,7 +87,7 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
     while (const auto packet = shaper.Pop(now_ns)) sender_.Append(*packet);
     sender_.Flush();
     Add(entry.peer->totals.dropped_line, shaper.TakeDropped());
-    if (!pace && shaper.empty()) line.held_until.store(now + kInOrderUs, std::memory_order_release);
+    if (!pace && shaper.empty()) line.held_until = now + kInOrderUs;
   }
   const int64_t parity_at = sender_.TendRepair(entry, path, ends.over_link() ? std::nullopt : gauge.Protect(now));
   line.heeds_loads.store(gauge.NoticeLoads(now, path.sent().loads), std::memory_order_relaxed);
@@ -107,10 +100,11 @@ void Pacer::Tend(const PeerEntry& entry, Path& path, Traffic traffic) {
   }
   int64_t due_at = std::min(gauge.DueAt(now), parity_at);
   if (!shaper.empty()) due_at = std::min(due_at, now + (pace ? Microseconds(shaper.Wait()) + 1 : 1000));
-  line.heeds_sparse_at.store(gauge.HeedsAt(Traffic::kSparse), std::memory_order_relaxed);
-  line.heeds_bulk_at.store(gauge.HeedsAt(Traffic::kBulk), std::memory_order_relaxed);
-  const int64_t before = line.due_at.exchange(due_at);
-  if (due_at < before && (line.keeper != thread_ || before == Gauge::kNever)) slots_[line.keeper].Wake();
+  line.heeds_sparse_at = gauge.HeedsAt(Traffic::kSparse);
+  line.heeds_bulk_at = gauge.HeedsAt(Traffic::kBulk);
+  const auto is_this = [&path](const auto& kept) { return kept.second == &path; };
+  const bool rested = std::exchange(line.due_at, due_at) == Gauge::kNever;
+  if (rested && due_at != Gauge::kNever && std::none_of(kept_.begin(), kept_.end(), is_this)) kept_.emplace_back(&entry, &path);
 }
 
 }  // namespace arctic::tunnel

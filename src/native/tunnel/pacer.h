@@ -3,18 +3,15 @@
 #pragma once
 
 #include <array>
-#include <deque>
 #include <vector>
 
 #include "sender.h"
-#include "table_slot.h"
 
 namespace arctic::tunnel {
 
 class Pacer {
  public:
-  // `slots`: of all egress threads, by number.
-  Pacer(Sender* sender, size_t thread, std::deque<TableSlot>* slots) : sender_(*sender), thread_(thread), slots_(*slots) {}
+  explicit Pacer(Sender* sender) : sender_(*sender) {}
 
   void Notice(Label label) {
     Traffic& traffic = batch_[label.path].traffic;
@@ -24,7 +21,7 @@ class Pacer {
   void Forward(const PeerEntry& entry, Shaper::Queued&& packet, uint8_t flags);
   // Flushes, and tends the lines to which the packets since the last call matter.
   void EndBatch(const PeerEntry& entry);
-  // Finds the lines that this thread wakes for. Call it with each table, and when the thread is woken.
+  // Finds the lines that this thread wakes for. Call it with each table.
   void Keep(const Table* table);
   // Tends those that are due. Answers the nanoseconds until the next one, or UINT64_MAX.
   uint64_t TendKept();
@@ -33,8 +30,6 @@ class Pacer {
   void Tend(const PeerEntry& entry, Path& path, Traffic traffic);
 
   Sender& sender_;
-  const size_t thread_;
-  std::deque<TableSlot>& slots_;
   std::vector<std::pair<const PeerEntry*, Path*>> kept_;
   // For each path since the last EndBatch: the heaviest traffic, and whether the shaper has taken a packet.
   struct Batch {

@@ -25,36 +25,34 @@ inline void AddAlone(std::atomic<uint64_t>& counter, uint64_t value) {
   counter.store(counter.load(std::memory_order_relaxed) + value, std::memory_order_relaxed);
 }
 
-// The tunnel's part of a path's line. Any egress thread fills the shaper and sends from it. A thread sends under the lock,
-// which keeps the order. Times are microseconds.
+// The tunnel's part of a path's line. It belongs to the peer's egress thread, but the ingress thread brings the receipts. Times
+// are microseconds.
 struct Line {
-  Line(std::shared_ptr<line::Ledger> ledger, size_t keeper) : keeper(keeper), gauge(std::move(ledger)) {}
-  bool holds() const { return held_until.load(std::memory_order_acquire) == Gauge::kNever; }
+  explicit Line(std::shared_ptr<line::Ledger> ledger) : gauge(std::move(ledger)) {}
+  bool holds() const { return held_until == Gauge::kNever; }
 
-  // The thread that wakes at `due_at`.
-  const size_t keeper;
-  // These are written under the lock. They spare the lock to traffic that is not held back.
-  std::atomic<int64_t> due_at{Gauge::kNever}, heeds_sparse_at{0}, heeds_bulk_at{0};
+  // These spare the lock to traffic that is not held back.
+  int64_t due_at = Gauge::kNever, heeds_sparse_at = 0, heeds_bulk_at = 0;
   // The count of sent loads at which the gauge wants to probe for loss.
   std::atomic<uint64_t> heeds_loads{0};
   // kNever while all packets pass the shaper. Afterwards no packet may overtake until the last of those has surely arrived.
-  std::atomic<int64_t> held_until{0};
+  int64_t held_until = 0;
+  // Guards the gauge.
   std::mutex mutex;
   Gauge gauge;
   Shaper shaper{Shaper::Holds::kBulk};
 };
 
-// The parity of a path. A thread may take this lock while it holds the line's, but not the other way round.
+// The parity of a path. It belongs to the peer's egress thread.
 struct Repair {
   std::atomic<bool> is_on{false};
   // Bytes of parity that the line's shaper has yet to count.
-  std::atomic<uint64_t> uncharged{0};
-  std::mutex mutex;
+  uint64_t uncharged = 0;
   RepairEncoder encoder;
 };
 
 // What the answers to a path's probes have shown. The engine's tickets name the kind of a probe (src/engines/iptun/totals.ts).
-// The first egress thread calls OnProbe, and the ingress thread OnAnswer. Times are microseconds.
+// The egress thread calls OnProbe, and the ingress thread OnAnswer. Times are microseconds.
 class Answers {
  public:
   static constexpr uint64_t kEcho = uint64_t{1} << 48, kTrial = uint64_t{1} << 50;
@@ -120,8 +118,8 @@ struct Ends : UdpPath {
 
 class Path {
  public:
-  Path(PathNumber number, std::shared_ptr<Socket> socket, std::shared_ptr<line::Ledger> ledger, size_t keeper)
-      : number(number), socket(std::move(socket)), line(std::move(ledger), keeper) {}
+  Path(PathNumber number, std::shared_ptr<Socket> socket, std::shared_ptr<line::Ledger> ledger)
+      : number(number), socket(std::move(socket)), line(std::move(ledger)) {}
 
   Count sent() const {
     constexpr auto kOrder = std::memory_order_relaxed;
@@ -208,7 +206,7 @@ class Path {
   std::atomic<uint64_t> sent_packets{0}, sent_datagrams{0}, sent_bytes{0}, sent_loads{0}, unsegmented_until_ns{0};
   // The errno of the last echo, or 0. It is EAGAIN also while the socket's queue does not drain.
   std::atomic<uint64_t> send_error{0};
-  // The first egress thread's: the bytes in that queue at the last echo, and the echoes in a row at which they had not fallen.
+  // The egress thread's: the bytes in that queue at the last echo, and the echoes in a row at which they had not fallen.
   int queued = 0, undrained = 0;
   // Counts the changes of the ends.
   std::atomic<uint64_t> moves{0};

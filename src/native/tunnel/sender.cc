@@ -118,8 +118,7 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
   Totals& totals = entry.peer->totals;
   const PathNumber number = path_->number;
   SendKey* key = entry.send.get();
-  SendCounter* counter = key == nullptr || ends.remote.sin6_port == 0 ? nullptr : key->counters[IndexOf(number)].get();
-  const uint64_t first = counter == nullptr ? 0 : counter->Reserve(datagrams.size());
+  const uint64_t first = key == nullptr || ends.remote.sin6_port == 0 ? 0 : key->Reserve(number, datagrams.size());
   if (first == 0) {
     // Probes go on while an uplink is gone, and are no lost traffic.
     if (are_loads) Add(totals.dropped_unready, datagrams.size());
@@ -127,8 +126,8 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
     return;
   }
   size_t bytes = 0;
-  const bool aegis = aegis_ && key->aegis[thread_].ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
-  Cipher& cipher = aegis ? key->aegis[thread_] : key->ciphers[thread_];
+  const bool aegis = aegis_ && key->aegis.ok() && entry.peer->opens_aegis.load(std::memory_order_relaxed);
+  Cipher& cipher = aegis ? key->aegis : key->cipher;
   const auto flags = static_cast<uint8_t>((placer ? 0 : flags_) | kAlwaysSet | (aegis_ ? kCanAegis : 0));
   DatagramHeader header{aegis ? Aead::kAegis128L : key->aead, flags, key->index, first, number};
   bool sealed = true;
@@ -152,7 +151,6 @@ void Sender::Transmit(const Ends& ends, bool are_loads, const Placer& placer) {
     // Text that may not be encrypted stays here.
     Add(totals.dropped_unready, datagrams.size());
   }
-  counter->Release(first);
   packer_.Start(entry.most_text);
 }
 

@@ -13,7 +13,7 @@ namespace arctic::tunnel {
 
 class Sender {
  public:
-  Sender(bool aegis, size_t thread) : aegis_(aegis), thread_(thread) {}
+  explicit Sender(bool aegis) : aegis_(aegis) {}
 
   // Sets the path and the flags of the next packets. Waiting packets with others leave first. Flush before the table changes.
   void Aim(const PeerEntry& entry, Path& path, uint8_t flags) {
@@ -48,7 +48,7 @@ class Sender {
   // Seals and sends the packer's datagrams, and empties it. Without a placer they are in no group.
   void Transmit(const Ends& ends, bool are_loads, const Placer& placer);
   void FlushProtected(const Ends& ends);
-  // Closes the path's group. The caller holds its lock.
+  // Closes the path's group.
   void SendParity(const Ends& ends);
   void NoteUsage(Use use, const uint8_t* packet, size_t length);
   // These answer how many datagrams the socket has refused.
@@ -56,7 +56,6 @@ class Sender {
   size_t SendSingly(int socket, UdpPath ends, size_t first, size_t count);
 
   const bool aegis_;
-  const size_t thread_;
   const PeerEntry* entry_ = nullptr;
   Path* path_ = nullptr;
   uint8_t flags_ = 0;
@@ -68,7 +67,7 @@ class Sender {
   Packer packer_;
   // Takes the place of `packer_` for parity that precedes its loads.
   std::optional<Packer> spare_;
-  // The packets in `packer_`. The threads share the totals, so each adds to them once a send.
+  // The packets in `packer_`. They are added to the totals once a send.
   size_t packets_ = 0, bytes_ = 0;
 };
 

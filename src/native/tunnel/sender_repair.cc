@@ -16,8 +16,6 @@ uint64_t StreamOf(const PeerEntry& entry, const Path& path) {
 
 void Sender::FlushProtected(const Ends& ends) {
   RepairEncoder& encoder = path_->repair.encoder;
-  // The lock keeps the loads of all threads in the order of their counters.
-  std::lock_guard<std::mutex> guard(path_->repair.mutex);
   const int64_t now = Microseconds(MonotonicNanoseconds());
   if (!encoder.Fits(packer_.datagrams().size())) {
     // The group's parity has to leave before these loads, or the receiver would stop waiting for it.
@@ -39,7 +37,6 @@ int64_t Sender::TendRepair(const PeerEntry& entry, Path& path, const std::option
   Aim(entry, path, 0);
   Flush();
   RepairEncoder& encoder = path.repair.encoder;
-  std::lock_guard<std::mutex> guard(path.repair.mutex);
   if (protection) encoder.Protect(*protection);
   // The open group gets no parity then, because the loads that it restores would arrive behind later ones.
   if (!protection) encoder = {};
@@ -61,11 +58,11 @@ void Sender::SendParity(const Ends& ends) {
     Transmit(ends, false,
              [&](size_t row, uint64_t counter, const uint8_t*) { return repair.encoder.PlaceOfParity(counter, row); });
   Add(entry_->peer->totals.parity_bytes, bytes);
-  Add(repair.uncharged, bytes);
+  repair.uncharged += bytes;
   if (!entry_->limits.empty()) {
     repair.encoder.Apportion([&](uint32_t service, double part) {
       const auto limit = entry_->limits.find(service);
-      if (limit != entry_->limits.end()) Add(limit->second->uncharged, static_cast<uint64_t>(part * static_cast<double>(bytes)));
+      if (limit != entry_->limits.end()) limit->second->uncharged += static_cast<uint64_t>(part * static_cast<double>(bytes));
     });
   }
   repair.encoder.Close();

@@ -1,5 +1,5 @@
 // Datagrams of paths that this host does not list. The two ends learn of uplinks at different times, and may disagree for good.
-// Such datagrams count for path 0, which follows one of their numbers at a time. Only the ingress thread uses this.
+// Such datagrams count for path 0, which follows one of their numbers at a time.
 #pragma once
 
 #include <array>

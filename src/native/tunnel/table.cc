@@ -6,39 +6,21 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "datagram.h"
 
 namespace arctic::tunnel {
 
-TunDevice::~TunDevice() {
-  for (const int fd : fds_) close(fd);
-}
-
-int TunDevice::Hold(const std::vector<int>& fds) {
-  for (const int fd : fds) {
-    const int copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
-    if (copy < 0) return -errno;
-    fds_.push_back(copy);
-  }
-  return 0;
-}
-
-SendKey::SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads)
-    : aead(aead), index(index) {
-  counters[0] = std::make_unique<SendCounter>();
-  for (size_t i = 0; i < threads; ++i) {
-    ciphers.emplace_back(aead, key, true);
-    aegis.emplace_back(Aead::kAegis128L, aegis_key, true);
-  }
-}
-
-bool SendKey::ok() const {
-  return std::all_of(ciphers.begin(), ciphers.end(), [](const Cipher& cipher) { return cipher.ok(); });
+uint64_t SendKey::Reserve(PathNumber path, uint64_t count) {
+  std::atomic<uint64_t>& counter = counters_[IndexOf(path)];
+  if (counter.load(std::memory_order_relaxed) + count > kLastCounter) return 0;
+  return counter.fetch_add(count, std::memory_order_relaxed) + 1;
 }
 
 uint64_t SendKey::sent() const {
   uint64_t sum = 0;
-  for (const auto& counter : counters) sum += counter ? counter->last() : 0;
+  for (const std::atomic<uint64_t>& counter : counters_) sum += counter.load(std::memory_order_relaxed);
   return sum;
 }
 
@@ -69,7 +51,7 @@ size_t TableBuilder::List(PathNumber number, Known* known) const {
   while (at < known->paths.size() && known->paths[at].path->number != number) at += 1;
   if (at == known->paths.size()) {
     auto ledger = known->name.empty() ? std::make_shared<line::Ledger>() : atlas_->Of(path::NameOf(known->name, number));
-    known->paths.push_back({std::make_shared<Path>(number, open_(), std::move(ledger), known->peer->id % threads_)});
+    known->paths.push_back({std::make_shared<Path>(number, open_(), std::move(ledger))});
   }
   known->paths[at].listed = true;
   return at;
@@ -92,7 +74,7 @@ bool TableBuilder::ReadPaths(Reader& in, Known* known, PeerEntry* entry, std::ve
   PathNumber calls = 0;
   if (further > 0) {
     calls = in.U8();
-    if (!known->spread) known->spread = std::make_shared<SharedSpread>();
+    if (!known->spread) known->spread = std::make_shared<Spread>();
     entry->spread = known->spread;
   }
   for (uint8_t i = 0; i < further; ++i) {
@@ -122,6 +104,14 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
   // Rates and endpoints are set once all is well.
   std::vector<std::pair<std::shared_ptr<Limit>, uint64_t>> rates;
   std::vector<Endpoint> endpoints;
+  // A new peer gets the threads that have the fewest.
+  std::vector<size_t> peers_of(threads_);
+  for (const auto& [id, one] : known_) peers_of[one.peer->home] += 1;
+  const auto next_home = [&peers_of] {
+    const auto fewest = std::min_element(peers_of.begin(), peers_of.end());
+    *fewest += 1;
+    return static_cast<size_t>(fewest - peers_of.begin());
+  };
   const uint32_t count = in.U32();
   for (uint32_t i = 0; i < count; ++i) {
     PeerEntry entry;
@@ -131,8 +121,6 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     const uint32_t policy = in.U32();
     const uint16_t largest = in.U16();
     const uint16_t udp_frames = in.U16();
-    std::vector<int> fds{fd};
-    while (fd >= 0 && threads_ > 1 && fds.size() <= threads_) fds.push_back(static_cast<int32_t>(in.U32()));
     if (!in.ok() || udp_frames > 1 || largest <= kOverhead + kRecordHeader || known.count(id) != 0) return -EINVAL;
     entry.most_text = largest - kOverhead;
     entry.udp_frames = udp_frames != 0;
@@ -140,7 +128,7 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
     Known now;
     const auto found = known_.find(id);
     const Known* before = found == known_.end() ? nullptr : &found->second;
-    now.peer = before ? before->peer : std::make_shared<Peer>(id);
+    now.peer = before ? before->peer : std::make_shared<Peer>(id, next_home());
     if (before) {
       now.name = before->name;
       now.paths = before->paths;
@@ -153,8 +141,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
       if (before && before->tun && before->tun_token == tun_token) {
         now.tun = before->tun;
       } else {
-        now.tun = std::make_shared<TunDevice>();
-        if (const int failed = now.tun->Hold(fds)) return failed;
+        now.tun = std::make_shared<TunDevice>(fcntl(fd, F_DUPFD_CLOEXEC, 3));
+        if (now.tun->fd < 0) return -errno;
       }
       now.tun_token = tun_token;
     }
@@ -175,13 +163,9 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
         const auto same = before->sending.find(key_id);
         if (same != before->sending.end()) entry.send = same->second;
       }
-      if (!entry.send) entry.send = std::make_shared<SendKey>(static_cast<Aead>(aead), index, keys[0], keys[1], threads_);
-      sound = entry.send->index == index && entry.send->aead == static_cast<Aead>(aead) && entry.send->ok();
+      if (!entry.send) entry.send = std::make_shared<SendKey>(static_cast<Aead>(aead), index, keys[0], keys[1]);
+      sound = entry.send->index == index && entry.send->aead == static_cast<Aead>(aead) && entry.send->cipher.ok();
       now.sending[key_id] = entry.send;
-      for (const PathEntry& one : entry.paths) {
-        auto& counter = entry.send->counters[IndexOf(one.path->number)];
-        if (!counter) counter = std::make_unique<SendCounter>();
-      }
     }
     const uint32_t receiving = in.U32();
     for (uint32_t k = 0; k < receiving && in.ok(); ++k) {
@@ -202,10 +186,8 @@ int TableBuilder::Build(const uint8_t* bytes, size_t length, std::shared_ptr<con
       const uint32_t service = in.U32();
       const uint64_t rate = in.U64();
       if (rate == 0) return -EINVAL;
-      // The first thread visits every peer when it is woken.
-      const size_t sender = threads_ == 1 ? 0 : 1 + service % (threads_ - 1);
       const bool kept = before && before->limits.count(service) != 0;
-      now.limits[service] = kept ? before->limits.at(service) : std::make_shared<Limit>(sender);
+      now.limits[service] = kept ? before->limits.at(service) : std::make_shared<Limit>();
       rates.emplace_back(now.limits[service], rate);
     }
     if (!in.ok() || !sound) return -EINVAL;

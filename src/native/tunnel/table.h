@@ -8,12 +8,12 @@
 #include <atomic>
 #include <cstdint>
 #include <ctime>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -25,7 +25,6 @@
 #include "path.h"
 #include "policy.h"
 #include "repair_decoder.h"
-#include "send_counter.h"
 #include "shaper.h"
 #include "spread.h"
 #include "strays.h"
@@ -33,37 +32,32 @@
 
 namespace arctic::tunnel {
 
-// The descriptors of a TUN device. They are duplicates, so the opener may close its own.
-class TunDevice {
- public:
-  TunDevice() = default;
-  ~TunDevice();
-  TunDevice(const TunDevice&) = delete;
-  TunDevice& operator=(const TunDevice&) = delete;
+// Past this counter a key sends nothing more. TypeScript renews keys long before. A header with a group has room for no more.
+constexpr uint64_t kLastCounter = (uint64_t{1} << 40) - 1;
 
-  // One descriptor for both directions, or the writer and a queue for each egress thread. 0 or -errno.
-  int Hold(const std::vector<int>& fds);
-  int writer() const { return fds_[0]; }
-  int queue(size_t thread) const { return fds_[fds_.size() == 1 ? 0 : 1 + thread]; }
-
- private:
-  std::vector<int> fds_;
+// Its descriptor is a duplicate, so the opener may close its own.
+struct TunDevice : Socket {
+  using Socket::Socket;
 };
 
 // The key of one direction. Each AEAD has its own key derived from it, and all share the counters.
 struct SendKey {
-  SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength], size_t threads);
-  bool ok() const;
+  SendKey(Aead aead, uint32_t index, const uint8_t key[kKeyLength], const uint8_t aegis_key[kKeyLength])
+      : aead(aead), index(index), cipher(aead, key, true), aegis(Aead::kAegis128L, aegis_key, true) {}
+  // The first of `count` counters of a path, or 0 when the key is used up.
+  uint64_t Reserve(PathNumber path, uint64_t count);
   // Datagrams on all paths.
   uint64_t sent() const;
 
   // Every peer opens this AEAD; AEGIS is for a peer that announces it.
   const Aead aead;
   const uint32_t index;
-  // One for each egress thread.
-  std::deque<Cipher> ciphers, aegis;
-  // By IndexOf. The builder makes a path's counter before the first table that sends with its number.
-  std::array<std::unique_ptr<SendCounter>, kMostPaths> counters;
+  // Only the peer's egress thread seals.
+  Cipher cipher, aegis;
+
+ private:
+  // The last counter of each path, by IndexOf.
+  std::array<std::atomic<uint64_t>, kMostPaths> counters_{};
 };
 
 // The state of one path's counters under one key.
@@ -74,7 +68,7 @@ struct Inbound {
   uint64_t reported = 0;
 };
 
-// Only the ingress thread opens.
+// Use it under its peer's `receiving`.
 class ReceiveKey {
  public:
   // Keys in the order of Aead.
@@ -116,7 +110,7 @@ struct Totals {
   // Read from the TUN device and not sent: no key or endpoint, the socket refused, the queue of a limit or of the line was too
   // long.
   std::atomic<uint64_t> dropped_unready{0}, dropped_socket{0}, dropped_limit{0}, dropped_line{0};
-  // Egress, delivery and ingress threads each write their own cache line.
+  // The egress and the ingress thread each write their own cache line.
   alignas(64) std::atomic<uint64_t> received_packets{0};
   std::atomic<uint64_t> received_bytes{0};
   alignas(64) std::atomic<int64_t> lost{0};
@@ -124,7 +118,7 @@ struct Totals {
   LossTotals loads_out, loads_in;
 };
 
-// A datagram without records that waits for the first egress thread.
+// A datagram without records that waits for its peer's egress thread.
 struct Signal {
   PathNumber path = 0;
   // kProbe or kAnswer, alone or with kReceipt.
@@ -142,14 +136,19 @@ struct Signal {
 
 class Peer {
  public:
-  explicit Peer(uint32_t id) : id(id) {}
+  Peer(uint32_t id, size_t home) : id(id), home(home) {}
   const uint32_t id;
+  // The number of its threads.
+  const size_t home;
+  // Guards `strays`, `arrivals`, the receiving keys and the paths' answers. The kernel cannot steer every datagram to `home`, as
+  // when two peers have the same index.
+  std::mutex receiving;
   Totals totals;
   Swarms swarms;
   Strays strays;
   // As its newest datagram says.
   std::atomic<bool> opens_aegis{false};
-  // The loads of each of its paths, by IndexOf. Only the ingress thread uses them.
+  // The loads of each of its paths, by IndexOf.
   struct Arrivals {
     LossReport report;
     LossBalance balance;
@@ -176,12 +175,6 @@ class Peer {
   std::vector<Signal> signals_;
 };
 
-// The egress threads place the bulk flows of a peer with several paths together.
-struct SharedSpread {
-  std::mutex mutex;
-  Spread spread;
-};
-
 struct PathEntry {
   std::shared_ptr<Path> path;
   // A path that the snapshot no longer lists keeps its counts and its index.
@@ -191,17 +184,16 @@ struct PathEntry {
   bool standby = false;
   // Bytes a microsecond, by a train of probes; 0 if unknown.
   double scouted = 0;
+
+  auto fields() const { return std::tie(path, listed, takes_bulk, standby, scouted); }
+  bool operator==(const PathEntry& other) const { return fields() == other.fields(); }
 };
 
-// A service's bandwidth limit. Every egress thread fills the shaper; one of them sends from it, which keeps the order.
+// A service's bandwidth limit. The main thread sets the rate, and the rest belongs to the peer's egress thread.
 struct Limit {
-  explicit Limit(size_t sender) : sender(sender) {}
-  const size_t sender;
-  // Outside the lock, so that the main thread never waits for a send.
   std::atomic<uint64_t> bits_per_second{1};
   // Bytes of parity that the shaper has yet to count.
-  std::atomic<uint64_t> uncharged{0};
-  std::mutex mutex;
+  uint64_t uncharged = 0;
   Shaper shaper{Shaper::Holds::kAll};
 };
 // By service.
@@ -222,7 +214,10 @@ struct PeerEntry {
   // The index of the path for all flows that are not bulk.
   uint8_t calls = 0;
   // Null while the peer has only path 0.
-  std::shared_ptr<SharedSpread> spread;
+  std::shared_ptr<Spread> spread;
+
+  auto fields() const { return std::tie(peer, tun, policy, send, most_text, udp_frames, limits, paths, calls, spread); }
+  bool operator==(const PeerEntry& other) const { return fields() == other.fields(); }
 
   // Null unless the path is listed.
   Path* Find(PathNumber number) const {
@@ -244,6 +239,8 @@ struct PeerEntry {
 struct Treatment {
   line::Class traffic_class = line::Class::kNormal;
   bool avoids_standby = false;
+
+  bool operator==(const Treatment& other) const { return traffic_class == other.traffic_class && avoids_standby == other.avoids_standby; }
 };
 
 struct Table {
@@ -262,9 +259,8 @@ struct Table {
 //
 // Snapshot (integers little-endian): u32 peers; each
 //   u32 id, i32 TUN descriptor or -1, u32 token of the device, u32 policy, u16 largest datagram, u16 the device takes UDP frames
-//   (0, 1) with a device and several threads: an i32 descriptor of a queue for each thread u8 path 0 has an endpoint (0, 1), u8
-//   further paths, endpoint of path 0 with further paths: u8 the peer tells them apart (0, 1), u8 number of the path for calls;
-//   each
+//   (0, 1), u8 path 0 has an endpoint (0, 1), u8 further paths, endpoint of path 0
+//   with further paths: u8 number of the path for calls; each
 //     u8 number, u8 flags (1 takes bulk flows, 2 standby), u32 mark, u32 scouted bytes a second, endpoint (port 0 for none)
 //   u8 has a sending key; then u32 key id, u32 index, u8 AEAD, 32 bytes, 32 bytes AEGIS
 //   u32 receiving keys; each u32 key id, u32 index, 32 bytes AES, 32 bytes ChaCha, 32 bytes AEGIS
@@ -298,7 +294,7 @@ class TableBuilder {
     std::vector<PathEntry> paths;
     // By the index in `paths`.
     std::array<std::optional<uint32_t>, kMostPaths> endpoint_tokens;
-    std::shared_ptr<SharedSpread> spread;
+    std::shared_ptr<Spread> spread;
     std::unordered_map<uint32_t, std::shared_ptr<SendKey>> sending;
     std::unordered_map<uint32_t, std::shared_ptr<ReceiveKey>> receiving;
     Limits limits;

@@ -9,12 +9,9 @@ TableSlot::TableSlot() : fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
 TableSlot::~TableSlot() { close(fd_); }
 
 void TableSlot::Put(std::shared_ptr<const Table> table) {
-  {
-    std::lock_guard<std::mutex> guard(mutex_);
-    table_ = std::move(table);
-    version_.fetch_add(1, std::memory_order_release);
-  }
-  Wake();
+  std::lock_guard<std::mutex> guard(mutex_);
+  table_.swap(table);
+  version_.fetch_add(1, std::memory_order_release);
 }
 
 void TableSlot::Stop() {
@@ -40,6 +37,11 @@ bool TableSlot::Take(std::shared_ptr<const Table>* held) {
   old = std::move(*held);
   *held = table_;
   return true;
+}
+
+void TableSlot::Return(std::shared_ptr<const Table>* held) {
+  taken_ = 0;
+  held->reset();
 }
 
 }  // namespace arctic::tunnel

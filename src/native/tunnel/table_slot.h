@@ -16,13 +16,15 @@ class TableSlot {
   TableSlot(const TableSlot&) = delete;
   TableSlot& operator=(const TableSlot&) = delete;
 
+  // Does not wake the thread.
   void Put(std::shared_ptr<const Table> table);
   void Stop();
-  // Wakes the thread without a new table.
   void Wake();
   // True when there is another table than `held`, which then is it. The caller's old one may die with this call.
   bool Take(std::shared_ptr<const Table>* held);
-  // Readable when something is to be taken.
+  // Lets go of `held` until the next Take, so that a sleeping thread keeps no retired key and no device.
+  void Return(std::shared_ptr<const Table>* held);
+  // Readable after Wake or Stop.
   int fd() const { return fd_; }
   void Drain();
   bool stopped() const { return stopped_.load(std::memory_order_acquire); }

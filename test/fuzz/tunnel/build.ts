@@ -27,6 +27,7 @@ export const CORE = [
     'repair_plan',
     'shaper',
     'spread',
+    'steering',
     'table',
   ],
   ...['../crypto/aead', '../crypto/aegis128l', '../line/ledger', '../line/model'],
@@ -34,17 +35,7 @@ export const CORE = [
 ];
 export const WHOLE = [
   ...CORE,
-  ...[
-    'loop',
-    'table_slot',
-    'egress',
-    'pacer',
-    'sender',
-    'sender_repair',
-    'ingress',
-    'ingress_repair',
-    'delivery',
-  ],
+  ...['loop', 'table_slot', 'egress', 'pacer', 'sender', 'sender_repair', 'ingress', 'ingress_repair'],
 ];
 
 export const CORPUS = join(HERE, 'corpus');

@@ -438,7 +438,7 @@ void FuzzSnapshot() {
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0, "a sound snapshot is taken");
   Require(table->treatments.at(3).avoids_standby, "with its treatments");
   SendKey* before = table->peers[0].send.get();
-  before->counters[0]->Release(before->counters[0]->Reserve(99));
+  Require(before->Reserve(0, 99) == 1 && before->Reserve(0, kLastCounter) == 0, "no counter passes the last");
   Require(builder.Build(bytes.data(), bytes.size(), &table) == 0 && table->peers[0].send->sent() == 99,
           "a key keeps its counter from table to table");
   Mutate(&bytes);
@@ -460,7 +460,7 @@ void FuzzPaths() {
 // A path moves to a fresh port only by an answer there, returns by any datagram, and keeps no port that it does not use.
 void Moving() {
   constexpr int64_t kMinute = 60'000'000;
-  Path path(0, std::make_shared<Socket>(-1), std::make_shared<arctic::line::Ledger>(), 0);
+  Path path(0, std::make_shared<Socket>(-1), std::make_shared<arctic::line::Ledger>());
   UdpPath seen;
   seen.remote.sin6_port = 1;
   path.Configure(seen.remote, 0);

@@ -165,7 +165,7 @@ void Snapshot(const uint8_t* bytes, size_t length) {
     Require(entry.paths.at(entry.calls).listed, "the calls have a path");
     for (size_t at = 0; at < entry.paths.size(); ++at) {
       Require(entry.paths[at].path == next.paths.at(at).path, "a path stays, and keeps its index");
-      Require(!entry.send || entry.send->counters.at(IndexOf(entry.paths[at].path->number)), "each path has a counter");
+      Require(!entry.send || entry.send->Reserve(entry.paths[at].path->number, 1) == 1, "each path has a counter of its own");
     }
   }
   const auto keys = [](const Table& of) {

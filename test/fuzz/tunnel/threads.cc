@@ -1,7 +1,8 @@
-// All threads of two tunnels under traffic while their tables and paths change, for ThreadSanitizer. Sockets stand in for the TUN devices.
-// One direction is delayed, so that the path is not local and bulk flows are held back.
+// All threads of two tunnels under traffic while their peers, keys and paths change, for ThreadSanitizer. Sockets stand in for the
+// TUN devices. One direction is delayed, so that the path is not local and bulk flows are held back.
 //   threads <seconds> <threads for each direction>
 #include <arpa/inet.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,17 +37,19 @@ std::vector<uint8_t> OpenPolicy() {
   return bytes;
 }
 
-// Sends under key `send`, opens the three around it.
-std::vector<uint8_t> Snapshot(const std::vector<int>& tun, uint16_t port, uint32_t direction, uint32_t epoch, bool limited) {
-  std::vector<uint8_t> b;
-  Put(&b, 1, 4);
-  Put(&b, 1, 4);
-  Put(&b, static_cast<uint32_t>(tun[0]), 4);
+constexpr uint32_t kPeers = 8;
+
+// The last two peers have the same indexes, so one of them arrives on another thread than its own.
+uint32_t KeyIndex(uint32_t peer, uint32_t direction, uint32_t epoch) { return (direction * 100000 + epoch) * kPeers + std::min(peer, kPeers - 1); }
+
+// Sends under the key of `epoch`, and opens the three around it.
+void PutPeer(std::vector<uint8_t>& b, uint32_t peer, int tun, uint16_t port, uint32_t direction, uint32_t epoch, bool limited) {
+  Put(&b, peer, 4);
+  Put(&b, static_cast<uint32_t>(tun), 4);
   Put(&b, 1, 4);
   Put(&b, 1, 4);
   Put(&b, 1472, 2);
   Put(&b, 0, 2);
-  for (size_t i = 1; i < tun.size(); ++i) Put(&b, static_cast<uint32_t>(tun[i]), 4);
   const auto endpoint = [&] {
     const uint8_t loopback[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127, 0, 0, 1};
     Put(&b, port, 2);
@@ -69,22 +72,32 @@ std::vector<uint8_t> Snapshot(const std::vector<int>& tun, uint16_t port, uint32
   }
   Put(&b, 1, 1);
   Put(&b, 1000 + epoch, 4);
-  Put(&b, direction * 100000 + epoch, 4);
+  Put(&b, KeyIndex(peer, direction, epoch), 4);
   Put(&b, 1, 1);
-  b.insert(b.end(), 64, static_cast<uint8_t>(direction + epoch));
+  b.insert(b.end(), 64, static_cast<uint8_t>(direction + epoch + 31 * peer));
   const uint32_t first = epoch == 0 ? 0 : epoch - 1;
   Put(&b, epoch + 2 - first, 4);
   for (uint32_t e = first; e <= epoch + 1; ++e) {
     Put(&b, 5000 + e, 4);
-    Put(&b, (3 - direction) * 100000 + e, 4);
-    b.insert(b.end(), 96, static_cast<uint8_t>(3 - direction + e));
+    Put(&b, KeyIndex(peer, 3 - direction, e), 4);
+    b.insert(b.end(), 96, static_cast<uint8_t>(3 - direction + e + 31 * peer));
   }
   Put(&b, limited ? 1 : 0, 4);
   if (limited) {
     Put(&b, 1, 4);
     Put(&b, 50000000, 8);
   }
-  return b;
+}
+
+// All peers but the first leave in turn.
+std::vector<uint8_t> Snapshot(const std::vector<int>& tuns, uint16_t port, uint32_t direction, uint32_t epoch) {
+  const uint32_t absent = 2 + epoch / 6 % (kPeers - 1);
+  std::vector<uint8_t> bytes;
+  Put(&bytes, kPeers - 1, 4);
+  for (uint32_t peer = 1; peer <= kPeers; ++peer) {
+    if (peer != absent) PutPeer(bytes, peer, (epoch + peer) % 7 == 0 ? -1 : tuns[peer - 1], port, direction, epoch, epoch % 5 >= 3);
+  }
+  return bytes;
 }
 
 int Bind(uint16_t* port) {
@@ -140,31 +153,34 @@ void Delay(int fd, const uint16_t ports[2], const std::atomic<bool>& done) {
   }
 }
 
-// One thread stalls with counters in hand while three others send as fast as they can.
-void StalledSender() {
-  constexpr uint64_t kBatch = 45, kBatches = 1000;
-  SendCounter counter;
-  std::mutex wire;
-  ReplayWindow window;
-  const auto send = [&](uint64_t first) {
-    std::lock_guard<std::mutex> guard(wire);
-    for (uint64_t one = first; one < first + kBatch; ++one) {
-      Require(window.MayAccept(one), "every counter is new and within the peer's window");
-      window.Accept(one);
-    }
-    counter.Release(first);
-  };
-  const uint64_t stalled = counter.Reserve(kBatch);
-  std::vector<std::thread> others;
-  for (int i = 0; i < 3; ++i)
-    others.emplace_back([&] {
-      for (uint64_t batch = 0; batch < kBatches; ++batch) send(counter.Reserve(kBatch));
-    });
-  while (counter.last() + kBatch < SendCounter::kMostAhead) usleep(1000);
-  usleep(200000);
-  send(stalled);
-  for (auto& thread : others) thread.join();
-  Require(window.highest() == (3 * kBatches + 1) * kBatch, "no counter is skipped");
+// The kernel is the witness: each index reaches its peer's listener. With too many peers, all of one source reach one listener.
+void Steering(size_t threads, uint32_t peers) {
+  uint16_t port = 0, own = 0;
+  const Socket bound(Bind(&port)), from(Bind(&own));
+  Ports ports;
+  Require(ports.Start(bound.fd, threads) == 0, "the listeners open");
+  const std::shared_ptr<Socket> sender = ports.OpenShared();
+  Table table;
+  for (uint32_t peer = 0; peer < peers; ++peer) {
+    table.peers.emplace_back().peer = std::make_shared<Peer>(peer, peer % threads);
+    for (uint32_t key = 0; key < 3; ++key) table.receiving.emplace((peer * 3 + key) * 2654435761u, Table::Receiving{nullptr, peer});
+  }
+  ports.Steer(table);
+  const sockaddr_in6 to{AF_INET6, htons(port), 0, Mapped({htonl(INADDR_LOOPBACK)}), 0};
+  std::vector<pollfd> listeners;
+  for (size_t thread = 0; thread < threads; ++thread) listeners.push_back({ports.listener(thread), POLLIN, 0});
+  std::optional<size_t> by_source;
+  for (const auto& [index, receiving] : table.receiving) {
+    uint8_t bytes[kOverhead] = {};
+    WriteHeader({Aead::kAes256Gcm, 0, index, 1, 0}, bytes);
+    sendto(from.fd, bytes, sizeof bytes, 0, reinterpret_cast<const sockaddr*>(&to), sizeof to);
+    Require(poll(listeners.data(), threads, 10'000) == 1, "one listener has the datagram");
+    size_t thread = 0;
+    while (listeners[thread].revents == 0) thread += 1;
+    recv(listeners[thread].fd, bytes, sizeof bytes, 0);
+    if (!by_source) by_source = thread;
+    Require(thread == (peers <= kMaxSteeredPeers ? receiving.entry % threads : *by_source), "it is the right one");
+  }
 }
 
 }  // namespace
@@ -172,17 +188,17 @@ void StalledSender() {
 int main(int argc, char** argv) {
   const int seconds = argc > 1 ? atoi(argv[1]) : 3;
   const size_t count = argc > 2 ? strtoul(argv[2], nullptr, 10) : 1;
-  StalledSender();
+  for (const size_t peers : {size_t{1}, size_t{8}, kMaxSteeredPeers, kMaxSteeredPeers + 1}) Steering(count, static_cast<uint32_t>(peers));
   uint16_t ports[2];
   const int sockets[2] = {Bind(&ports[0]), Bind(&ports[1])};
-  // The tunnel's descriptors of each device, and the kernel's side of them.
+  // The tunnel's descriptor of each device, and the kernel's side of them.
   std::vector<int> tuns[2], kernel[2];
   const int64_t start = Microseconds(MonotonicNanoseconds());
   const std::shared_ptr<arctic::line::Atlas> atlases[2] = {SlowLine(start), SlowLine(start)};
   Loop loops[2];
   const std::vector<uint8_t> policy = OpenPolicy();
   for (int i = 0; i < 2; ++i) {
-    while (tuns[i].size() < (count == 1 ? 1 : 1 + count)) {
+    while (tuns[i].size() < kPeers) {
       int pair[2];
       Require(socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0, pair) == 0, "socketpair");
       tuns[i].push_back(pair[0]);
@@ -194,16 +210,19 @@ int main(int argc, char** argv) {
   }
   std::atomic<bool> done{false};
   std::atomic<uint64_t> sent{0}, received{0};
+  std::atomic<bool> is_heard[kPeers] = {};
   std::vector<std::thread> threads;
   for (int i = 0; i < 2; ++i) {
     threads.emplace_back([&, i] {
       uint32_t sequence = 0;
       while (!done) {
         const std::vector<uint8_t> frame = Frame(sequence++);
-        if (write(kernel[i][count == 1 ? 0 : 1 + sequence % count], frame.data(), frame.size()) > 0) sent += 1;
+        if (write(kernel[i][sequence / 8 % 2 == 0 ? 0 : sequence / 16 % kPeers], frame.data(), frame.size()) > 0) sent += 1;
         if (sequence % 32 == 0) usleep(1000);
         uint8_t got[70000];
-        while (read(kernel[i][0], got, sizeof got) > 0) received += 1;
+        for (uint32_t peer = 0; peer < kPeers && sequence % 4 == 0; ++peer) {
+          for (; read(kernel[i][peer], got, sizeof got) > 0; is_heard[peer] = true) received += 1;
+        }
       }
     });
   }
@@ -213,14 +232,14 @@ int main(int argc, char** argv) {
   const time_t end = time(nullptr) + seconds;
   bool has_usage = false;
   const auto has_receipts = [&] { return atlases[0]->Of("peer")->Outgoing(start).at > start; };
+  const auto all_are_heard = [&] { return std::all_of(is_heard, is_heard + kPeers, [](const auto& one) { return one.load(); }); };
   // On a busy machine most probes outlive their key, so the first receipt may need more time.
-  for (uint32_t epoch = 0; time(nullptr) < end + (has_receipts() ? 0 : 120); ++epoch) {
+  for (uint32_t epoch = 0; time(nullptr) < end + (has_receipts() && all_are_heard() ? 0 : 120); ++epoch) {
     for (int i = 0; i < 2; ++i) {
-      const auto snapshot =
-          Snapshot(epoch % 7 == 6 ? std::vector<int>{-1} : tuns[i], between, static_cast<uint32_t>(i + 1), epoch, epoch % 5 >= 3);
+      const auto snapshot = Snapshot(tuns[i], between, static_cast<uint32_t>(i + 1), epoch);
       Require(loops[i].Apply(snapshot.data(), snapshot.size()) == 0, "apply");
       for (const uint64_t kind : {uint64_t{0}, Answers::kEcho, kTrain})
-        loops[i].Probe(1, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch,
+        loops[i].Probe(1 + epoch % kPeers, static_cast<PathNumber>(epoch % 3 * 0x11), static_cast<uint16_t>(epoch * epoch * 13), kind + epoch,
                        static_cast<Target>(epoch % 5 % 3));
       Require(loops[i].Read().back() == '}', "totals");
       if (loops[i].TakeUsage() != "[]") has_usage = true;
@@ -231,7 +250,7 @@ int main(int argc, char** argv) {
   done = true;
   for (auto& thread : threads) thread.join();
   printf("sent %llu received %llu\n", static_cast<unsigned long long>(sent), static_cast<unsigned long long>(received));
-  Require(received > 0, "something came through");
+  Require(all_are_heard(), "something of each peer came through");
   Require(has_usage, "packets are counted for their service");
   Require(has_receipts(), "receipts have reached the model");
   return 0;

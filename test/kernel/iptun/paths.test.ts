@@ -145,7 +145,7 @@ t.test('a narrow hop that sends no ICMP is found by probes', async (t) => {
   t.equal((await peerOf('b')).refused.malformed, 0);
 });
 
-t.test('a multi-queue device carries both directions', async (t) => {
+t.test('a tunnel with more threads than peers carries both directions', async (t) => {
   const { spaces } = await makeLab(t, { threads: { a: 3, b: 1 } });
   await serve(t, spaces.b);
   t.match(await tcpTransfer(spaces.a, INSIDE.b.v6, 2), { same: true });

@@ -19,9 +19,7 @@ t.test('a call passes a bulk flow under a bandwidth limit', async (t) => {
   t.ok(await eventually('a call overtakes the queue', overtakes, 60_000));
 });
 
-t.test('bulk traffic queues in the tunnel instead of the line', { timeout: 200_000 }, (t) =>
-  checkFullLine(t, 1),
-);
+t.test('bulk traffic queues in the tunnel instead of the line', { timeout: 200_000 }, checkFullLine);
 
 t.test('a local path is neither probed nor held back', async (t) => {
   const { dropped, peer, send } = await startTraffic(t, {});

@@ -45,12 +45,9 @@ export async function startTraffic(t: Test, options: LabOptions) {
   };
 }
 
-export async function checkFullLine(t: Test, threads: number): Promise<void> {
+export async function checkFullLine(t: Test): Promise<void> {
   const line = { mbit: 10, delayMs: 10, queueMs: 1_500 };
-  const { lab, call, dropped, flood, peer, send } = await startTraffic(t, {
-    line,
-    threads: { a: threads, b: 1 },
-  });
+  const { lab, call, dropped, flood, peer, send } = await startTraffic(t, { line });
   const stop = flood(20);
   await eventually('the tunnel drops the excess', async () => (await dropped()).line > 1_000, 60_000);
   const isQuick = async () => {
