@@ -1,6 +1,6 @@
-/** wireguard-go between a lab's entry and exit, as a site-to-site VPN. */
+/** wireguard-go as a site-to-site VPN: between a lab's entry and exit, or between a hub and its branches. */
 import { execFileSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { eventually } from '../../../test/e2e/scenes/cluster.ts';
 import { CLIENT_NETWORK, type Lab, SERVER_NETWORK } from '../../lab/lab.ts';
@@ -18,6 +18,50 @@ const START = `mount -t tmpfs tmpfs /run || exit
 const wg = (command: string, input = ''): string =>
   execFileSync('wg', [command], { input, encoding: 'utf8' }).trim();
 
+/** `key` is a private one. Answers the daemon's pid. */
+async function startDaemon(
+  lab: Lab,
+  host: string,
+  key: string,
+  peers: readonly { readonly host: string; readonly key: string; readonly network: string }[],
+  routes: readonly string[],
+): Promise<number> {
+  const file = join(lab.host(host).directory, 'wg0.conf');
+  const settings = [
+    ...['[Interface]', `PrivateKey=${key}`, `ListenPort=${PORT}`],
+    ...peers.flatMap((peer) => [
+      ...[
+        '[Peer]',
+        `PublicKey=${wg('pubkey', peer.key)}`,
+        `Endpoint=${lab.host(peer.host).address.ipv4}:${PORT}`,
+      ],
+      ...[`AllowedIPs=${peer.network}`, 'PersistentKeepalive=25'],
+    ]),
+  ];
+  writeFileSync(file, `${settings.join('\n')}\n`, { mode: 0o600 });
+  const shell = lab.spawn(host, ['unshare', '--mount', 'sh', '-c', START, 'sh', file]);
+  await eventually(`wireguard-go on ${host}`, async () => {
+    if (!/^configured$/m.test(shell.output())) throw new Error(shell.output());
+    return true;
+  });
+  await ipBatch([`link set wg0 mtu ${MTU} up`, ...routes], lab.host(host).namespace);
+  await lab.exec(host, ['nft', CLAMP_MSS]);
+  return Number.parseInt(readFileSync(`/proc/${shell.pid}/task/${shell.pid}/children`, 'utf8'), 10);
+}
+
+/** Connects the LANs of a lab's sites through the site `hq`. Answers the pid of its daemon. */
+export async function startWireguardHub(lab: Lab, branches: readonly string[]): Promise<number> {
+  const hub = { host: 'hq', key: wg('genkey'), network: '10.91.0.0/20' };
+  const routes = [`route add ${hub.network} dev wg0`];
+  const peers = branches.map((host) => {
+    const lan = lab.host(host).interfaces.find(({ name }) => name === 'lan0');
+    return { host, key: wg('genkey'), network: `${lan?.ipv4.replace(/\d+$/, '0')}/24` };
+  });
+  const pid = await startDaemon(lab, hub.host, hub.key, peers, routes);
+  for (const { host, key } of peers) await startDaemon(lab, host, key, [hub], routes);
+  return pid;
+}
+
 /** Routes all traffic between the two LANs through the tunnel, except that of the server address `bypass`. */
 export async function startWireguard(lab: Lab, bypass: string): Promise<void> {
   const keys = { entry: wg('genkey'), exit: wg('genkey') };
@@ -30,20 +74,13 @@ export async function startWireguard(lab: Lab, bypass: string): Promise<void> {
     ['entry', 'exit'],
     ['exit', 'entry'],
   ] as const) {
-    const file = join(lab.host(host).directory, 'wg0.conf');
-    const settings = [
-      ...['[Interface]', `PrivateKey=${keys[host]}`, `ListenPort=${PORT}`],
-      ...['[Peer]', `PublicKey=${wg('pubkey', keys[peer])}`, `Endpoint=${addressOf(peer)}:${PORT}`],
-      ...['AllowedIPs=0.0.0.0/0', 'PersistentKeepalive=25'],
-    ];
-    writeFileSync(file, `${settings.join('\n')}\n`, { mode: 0o600 });
-    const daemon = lab.spawn(host, ['unshare', '--mount', 'sh', '-c', START, 'sh', file]);
-    await eventually(`wireguard-go on the ${host}`, async () => {
-      if (!/^configured$/m.test(daemon.output())) throw new Error(daemon.output());
-      return true;
-    });
-    await ipBatch([`link set wg0 mtu ${MTU} up`, ...routes[host]], lab.host(host).namespace);
-    await lab.exec(host, ['nft', CLAMP_MSS]);
+    await startDaemon(
+      lab,
+      host,
+      keys[host],
+      [{ host: peer, key: keys[peer], network: '0.0.0.0/0' }],
+      routes[host],
+    );
   }
   // The first reply shows that the handshake is complete.
   await lab.exec('client', ['ping', '-n', '-c', '1', '-w', '25', addressOf('server')]);
