@@ -1,6 +1,7 @@
 /** A terminal, a download and a call continue through every change of the uplinks. */
 import t from 'tap';
 import { writeSysctls } from '../../../ops/lab/namespaces.ts';
+import { watchPauses } from '../../../ops/lab/pauses.ts';
 import { eventually } from '../scenes/cluster.ts';
 import { TWO_WIRES, type UplinkOptions } from '../scenes/uplinks.ts';
 import { createSite, PATIENCE, testDeaths } from './site.ts';
@@ -79,7 +80,11 @@ for (const [transport, owner] of [
     await site.cut(`${owner}/wan0`);
     await flows('over the standby');
     await site.gossips();
+    const late = await watchPauses(site.lab, 100_000, 9101);
+    await eventually('a download opens on it', async () => late.read().download.answers > 0, PATIENCE);
     await site.cut();
     await eventually('the standby is left', async () => (await spent()) < 10_000, PATIENCE);
+    t.equal(late.read().download.error, null, 'also by the download that opened on it');
+    await late.stop();
     await flows('over the active line again');
   });
