@@ -5,12 +5,7 @@ import {
   sign as nodeSign,
   verify as nodeVerify,
 } from 'node:crypto';
-import {
-  convertPublicKeyToX25519,
-  generateKeyPairFromSeed,
-  sign as portableSign,
-  verify as portableVerify,
-} from '@stablelib/ed25519';
+import { generateKeyPairFromSeed, sign as portableSign, verify as portableVerify } from '@stablelib/ed25519';
 import { decodeBase64 } from './base64.ts';
 
 /**
@@ -28,9 +23,8 @@ export const SEED_BYTES = 32;
 export const PUBLIC_KEY_BYTES = 32;
 const SIGNATURE_BYTES = 64;
 
-/** DER around a raw key (RFC 8410): PKCS #8 for the seed, SubjectPublicKeyInfo for the public key. */
+/** DER around a raw key (RFC 8410): PKCS #8 for the seed. */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
-const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
 
 /** Public key of a 32-byte seed. */
 export const publicKeyOfSeed = (seed: Uint8Array): Uint8Array =>
@@ -46,7 +40,7 @@ export const privateKeyOfSeed = (seed: Uint8Array): KeyObject =>
 /** Throws for a key that is no acceptable point; see `isPublicKey`. */
 export function publicKeyObject(raw: Uint8Array): KeyObject {
   if (!isPublicKey(raw)) throw new TypeError('not an acceptable Ed25519 public key');
-  return createPublicKey({ key: Buffer.concat([SPKI_PREFIX, raw]), format: 'der', type: 'spki' });
+  return createPublicKey({ key: raw, format: 'raw-public', asymmetricKeyType: 'ed25519' });
 }
 
 export function createSigner(seed: Uint8Array): Signer {
@@ -111,12 +105,20 @@ function isAcceptablePoint(raw: Uint8Array): boolean {
   const y = Buffer.from(raw);
   y[31] = (y[31] ?? 0) & 0x7f;
   if (!below(y, P) || SMALL_ORDER.has(y.toString('hex'))) return false;
-  try {
-    convertPublicKeyToX25519(raw);
-    return true;
-  } catch {
-    return false;
-  }
+  // RFC 8032 5.1.3: x^2 = (y^2 - 1) / (d y^2 + 1) needs a root. The product of the two has one just as well.
+  const square = BigInt(`0x${y.reverse().toString('hex')}`) ** 2n;
+  return isSquare(((square - 1n) * (D * square + 1n)) % PRIME);
+}
+
+const PRIME = 2n ** 255n - 19n;
+const D = 37095705934669439343138083508754565189542113879843219016388785533085940283555n;
+
+/** Euler's criterion. A hub checks the keys of all members at its start, and finding each root would take seconds. */
+function isSquare(value: bigint): boolean {
+  let result = 1n;
+  for (const bit of ((PRIME - 1n) / 2n).toString(2))
+    result = (result * result * (bit === '1' ? value : 1n)) % PRIME;
+  return result === 1n;
 }
 
 const isCanonicalScalar = (s: Uint8Array): boolean => below(s, L);

@@ -1,14 +1,10 @@
-import { createPrivateKey, createPublicKey, diffieHellman, hkdfSync, type KeyObject } from 'node:crypto';
+import { createPrivateKey, createPublicKey, diffieHellman, hkdfSync } from 'node:crypto';
 
 /**
  * The one key schedule. A handshake gives two hosts a secret (hybrid.ts); with the transcript as salt it becomes a pair secret,
  * and HKDF-SHA256 (RFC 5869) with one label a purpose gives every key that gossip, carriers and the tunnel use. Nothing here
  * keeps state; secrets live as long as the session that holds them.
  */
-
-/** RFC 8410: PKCS#8 and SPKI wrappers of raw X25519 keys. */
-const PKCS8_X25519 = Buffer.from('302e020100300506032b656e04220420', 'hex');
-const SPKI_X25519 = Buffer.from('302a300506032b656e032100', 'hex');
 
 /** One side's short-lived X25519 key: dropped once the pair secret is made, which is what forward secrecy rests on. */
 export interface Ephemeral {
@@ -21,20 +17,16 @@ export interface Ephemeral {
 /** Makes an ephemeral from 32 fresh random bytes. */
 export function createEphemeral(seed: Uint8Array): Ephemeral {
   if (seed.length !== 32) throw new RangeError('an X25519 seed has 32 bytes');
-  const privateKey: KeyObject = createPrivateKey({
-    key: Buffer.concat([PKCS8_X25519, seed]),
-    format: 'der',
-    type: 'pkcs8',
-  });
-  const publicKey = createPublicKey(privateKey).export({ format: 'der', type: 'spki' }).subarray(-32);
+  const privateKey = createPrivateKey({ key: seed, format: 'raw-private', asymmetricKeyType: 'x25519' });
+  const publicKey = createPublicKey(privateKey).export({ format: 'raw-public' });
   return {
     publicKey: new Uint8Array(publicKey),
     agree(remotePublicKey) {
       if (remotePublicKey.length !== 32) throw new RangeError('an X25519 public key has 32 bytes');
       const remote = createPublicKey({
-        key: Buffer.concat([SPKI_X25519, remotePublicKey]),
-        format: 'der',
-        type: 'spki',
+        key: remotePublicKey,
+        format: 'raw-public',
+        asymmetricKeyType: 'x25519',
       });
       return new Uint8Array(diffieHellman({ privateKey, publicKey: remote }));
     },

@@ -1,4 +1,5 @@
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
+import { convertPublicKeyToX25519 } from '@stablelib/ed25519';
 import t from 'tap';
 import {
   createSigner,
@@ -103,6 +104,20 @@ t.test('keys that prove nothing are refused', async (t) => {
   t.notOk(
     verify(publicKeyObject(publicKeyOfSeed(new Uint8Array(32))), new Uint8Array(1), new Uint8Array(63)),
   );
+});
+
+t.test('a key is on the curve exactly if another implementation finds its point', async (t) => {
+  const keys = Array.from({ length: 200 }, (_, at) => hash('sha256', String(at), 'buffer'));
+  function hasPoint(key: Uint8Array): boolean {
+    try {
+      return convertPublicKeyToX25519(key).length > 0;
+    } catch {
+      return false;
+    }
+  }
+  const expected = keys.map(hasPoint);
+  t.same(new Set(expected), new Set([true, false]));
+  t.same(keys.map(isPublicKey), expected);
 });
 
 t.test('a key is remembered by its bytes, and only if it was accepted', async (t) => {
