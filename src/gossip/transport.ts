@@ -148,6 +148,7 @@ export function createHttpTransport(
     let waiting = [...options.endpoints];
     let first: PostOutcome | undefined;
     let isLate = false;
+    let isSent = false;
     let { body } = options;
     let stagger: NodeJS.Timeout | undefined;
     let sender: AbortController | undefined;
@@ -171,7 +172,9 @@ export function createHttpTransport(
       const endpoint = dead.best(waiting.filter((one) => !dialed.includes(authorityOf(one))));
       waiting = waiting.filter((one) => one !== endpoint);
       if (endpoint === undefined) {
-        if (running.size === 0) done(first ?? { kind: 'fault', fault: 'no_route' });
+        const outcome = first ?? { kind: 'fault', fault: 'no_route' };
+        if (running.size === 0)
+          done(outcome.kind === 'fault' && !isSent ? { ...outcome, isUnsent: true } : outcome);
         return;
       }
       if (isLate && running.size === 0) body = options.renew?.() ?? body;
@@ -185,8 +188,11 @@ export function createHttpTransport(
     function start(endpoint: string): void {
       const attempt = new AbortController();
       running.set(attempt, endpoint);
-      const watch = { signal: attempt.signal, onSent: () => keepOnly(attempt) };
-      void postOnce(endpoint, { ...options, body }, watch).then((outcome) => {
+      function onSent(): void {
+        isSent = true;
+        keepOnly(attempt);
+      }
+      void postOnce(endpoint, { ...options, body }, { signal: attempt.signal, onSent }).then((outcome) => {
         if (!running.delete(attempt)) return;
         if (outcome.kind === 'answer' || pool.destroyed) {
           keepOnly(undefined);

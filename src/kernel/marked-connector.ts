@@ -3,7 +3,7 @@
  * address would capture the very messages that keep the peers together.
  */
 import { isIP, isIPv6, Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { type buildConnector, errors } from 'undici';
 import type { NativeAddon } from '../native/addon.ts';
 import { hostInt } from '../native/byte-order.ts';
@@ -109,11 +109,17 @@ export function openMarked(
   );
 }
 
+/** Making one costs as much as the rest of a connection's setup. */
+let secureContext: SecureContext | undefined;
+
 async function secure({ knows, timeoutMs }: MarkedConnectorOptions, socket: Socket, host: string) {
+  const shared = secureContext ?? createSecureContext();
+  secureContext = shared;
   const secured = await settled(
     () =>
       connectTls({
         socket,
+        secureContext: shared,
         // A name for the server to choose by, and the one its certificate has to hold.
         ...(isIP(host) === 0 ? { servername: host } : { host }),
         rejectUnauthorized: false,

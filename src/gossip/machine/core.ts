@@ -211,7 +211,8 @@ export type PostOutcome =
       /** Tells the uplink whether the peer has given this answer. True: it has not, and another uplink is worth a try at once. */
       readonly judge?: (isPeer: boolean) => boolean;
     }
-  | { readonly kind: 'fault'; readonly fault: TransportFault };
+  /** `isUnsent`: no connection opened, so the body has not left this host. */
+  | { readonly kind: 'fault'; readonly fault: TransportFault; readonly isUnsent?: true };
 
 /** The way to other agents. `done` is called exactly once, never before `post` returns. */
 export interface Transport {

@@ -13,10 +13,11 @@ export const mayTakeName = ({ views }: Pick<MachineDeps, 'views'>, event: AnyEve
   (event.type === 'peer.registered' || event.type === 'peer.limited') && !views.roles().ignores(event);
 
 export function givenNames({ log, views }: Pick<MachineDeps, 'log' | 'views'>): readonly AnyNewEvent[] {
-  return limitedMembers(views).flatMap(({ id, name }): AnyNewEvent[] => {
-    const namings = log
-      .read({ entity: id, types: NAMING })
-      .filter((event) => event.entity === id && !views.roles().ignores(event))
+  const limited = limitedMembers(views);
+  const byPeer = Map.groupBy(limited.length > 0 ? log.read({ types: NAMING }) : [], ({ entity }) => entity);
+  return limited.flatMap(({ id, name }): AnyNewEvent[] => {
+    const namings = (byPeer.get(id) ?? [])
+      .filter((event) => !views.roles().ignores(event))
       .sort(compareStamps)
       .flatMap(({ type, data }) =>
         'name' in data && typeof data.name === 'string' ? { type, name: data.name } : [],

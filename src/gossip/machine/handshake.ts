@@ -233,6 +233,7 @@ export function initiate(
     endpoints: readonly string[],
     value: unknown,
     next: (body: unknown, endpoint: string) => void,
+    onUnsent?: () => void,
   ) =>
     deps.transport.post(
       {
@@ -244,6 +245,7 @@ export function initiate(
       },
       (outcome) => {
         judge = outcome.kind === 'answer' ? outcome.judge : undefined;
+        if (outcome.kind === 'fault' && outcome.isUnsent) onUnsent?.();
         if (outcome.kind === 'fault') return fail(transportFailure(outcome.fault), options.expected);
         if (options.expected !== undefined)
           untried = endpoints.filter((other) => authorityOf(other) !== authorityOf(outcome.endpoint));
@@ -253,7 +255,7 @@ export function initiate(
       },
     );
 
-  post(options.endpoints, { kind: 'hello', ...hello }, (body, endpoint) => {
+  const onAnswer = (body: unknown, endpoint: string) => {
     const answer = readAnswer(body);
     if (answer === undefined) return fail(FAILURES.malformed, options.expected);
     const peer = answer.from.peer_id as PeerId;
@@ -300,7 +302,8 @@ export function initiate(
         },
       });
     });
-  });
+  };
+  post(options.endpoints, { kind: 'hello', ...hello }, onAnswer, offer.giveBack);
 }
 
 export const consentTo = (identity: MachineDeps['identity'], host: PeerId): string =>

@@ -34,19 +34,36 @@ function keysOf(crypto: Agreement, secret: Uint8Array, transcript: Uint8Array): 
 export interface KeyOffer {
   readonly fields: Share;
   keys(answer: HandshakeAnswer, transcript: Uint8Array): PairKeys | undefined;
+  /** The offer has not left this host, so the next hello may take it. */
+  giveBack(): void;
 }
 
-export function offerKeys({ random, security }: MachineDeps): KeyOffer {
+/** An unsent key pair is dropped at this age, ms. */
+const MAX_SPARE_AGE = 60_000;
+/** By host. A hub dials hundreds of closed branches, and each of them then costs no key pair. */
+const spares = new WeakMap<
+  MachineDeps['identity'],
+  { readonly offer: KeyOffer; readonly madeAt: number }[]
+>();
+
+export function offerKeys({ clock, identity, random, security }: MachineDeps): KeyOffer {
+  const madeAt = clock.monotonic();
+  const fresh = (spares.get(identity) ?? []).filter((one) => madeAt - one.madeAt < MAX_SPARE_AGE);
+  spares.set(identity, fresh);
+  const spare = fresh.pop();
+  if (spare !== undefined) return spare.offer;
   const crypto = security?.agreement ?? REAL;
   const own = crypto.createEphemeral(random.bytes(32));
   const hybrid = crypto.offerHybrid(own, random.bytes(ML_KEM.keySeed));
-  return {
+  const offer: KeyOffer = {
     fields: { ephemeral: base64(own.publicKey), ml_kem: base64(hybrid.mlKem) },
+    giveBack: () => void spares.get(identity)?.push({ offer, madeAt }),
     keys(answer, transcript) {
       const secret = unlessMalformed(() => hybrid.decapsulate(readShare(answer)));
       return secret && keysOf(crypto, secret, transcript);
     },
   };
+  return offer;
 }
 
 export function answerKeys(

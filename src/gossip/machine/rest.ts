@@ -93,9 +93,10 @@ export function createRest(
       allAwakeUntil = clock.monotonic() + awakeAfterChange(heartbeat);
     },
     wakePartnersOf(lost) {
-      const { needsSession } = pairing();
-      for (const link of links.values()) {
-        if (link !== lost && !needsSession(link.peer, lost.peer)) continue;
+      const partners = pairing()
+        .partnersOf(lost.peer)
+        .flatMap((peer) => links.get(peer) ?? []);
+      for (const link of [lost, ...partners]) {
         endRest(link);
         keepAwake(link);
       }

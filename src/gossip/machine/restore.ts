@@ -26,7 +26,10 @@ const MAX_NAMED_LENGTH = 1_200;
 
 export function listNames(names: readonly string[]): string {
   const named: string[] = [];
-  for (const name of names) if (named.join(', ').length < MAX_NAMED_LENGTH) named.push(name);
+  for (const name of names) {
+    if (named.join(', ').length >= MAX_NAMED_LENGTH) break;
+    named.push(name);
+  }
   return named.join(', ') + (names.length > named.length ? ` and ${names.length - named.length} more` : '');
 }
 

@@ -241,6 +241,20 @@ t.test('a name that cannot be looked up is said before whoever asked gives up', 
   t.ok(took < 28_000, `${took} ms`);
 });
 
+t.test('only a key pair that has never left the host serves another hello', async (t) => {
+  for (const isUnsent of [true, undefined] as const) {
+    const { world, a } = strangers();
+    const keys: string[] = [];
+    world.post = (_from, { body }, done) => {
+      const { ephemeral, ml_kem } = JSON.parse(Buffer.from(body).toString());
+      keys.push(ephemeral, ml_kem);
+      world.time.after(10, () => done({ kind: 'fault', fault: 'timeout', isUnsent }));
+    };
+    world.tryJoin(a, '10.9.9.9:8080');
+    t.same([keys.length, new Set(keys).size], [6, isUnsent ? 2 : 6]);
+  }
+});
+
 t.test('a peer with a slow clock is added before whoever waits for it gives up', async (t) => {
   const { world, a, b } = strangers();
   b.skew = -600_000;

@@ -34,7 +34,7 @@ t.test('an exit that has crashed briefly is found within 5 s, although no connec
     const { world, entry, exit } = pair();
     const engine = {
       configured: () => ({ entries: [], exits: [], peers: [{ peerId: exit.peerId }] }),
-      stats: () => ({ services: {} }),
+      followChanges: () => () => new Set(),
     };
     const deps = { clock: world.time.clock(), engine, gossip: entry.running, location: {} };
     watchWaitingFlows(deps as never).start();

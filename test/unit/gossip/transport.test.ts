@@ -66,7 +66,11 @@ t.test('a restarted agent gets the request soon, although its other addresses ar
 
   dialed.length = 0;
   refusals = Number.POSITIVE_INFINITY;
-  t.same(await post(10_000, 'http://a.test', 'http://b.test'), { kind: 'fault', fault: 'refused' });
+  t.same(await post(10_000, 'http://a.test', 'http://b.test'), {
+    kind: 'fault',
+    fault: 'refused',
+    isUnsent: true,
+  });
   await sleep(2_500);
   t.same(dialed, ['a.test', 'b.test'], 'without a silent address the request fails at once');
 });
