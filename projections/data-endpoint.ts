@@ -3,15 +3,20 @@
 import { splitAddress } from '../src/vocabulary/net/address.ts';
 import { type DataEndpoint, DEFAULT_PORTS } from '../src/vocabulary/net/data-ports.ts';
 import { authorityOf } from '../src/vocabulary/net/endpoint.ts';
+import { memoEach } from './desired/memo.ts';
 import type { PeerView } from './views.ts';
+
+const apisOf = memoEach((peer: PeerView) => {
+  const withPort = (url: string): string =>
+    /:\d+$/.test(url) ? authorityOf(url) : `${authorityOf(url)}:${url.startsWith('https:') ? 443 : 80}`;
+  return [peer.address, peer.inside_address ?? [], peer.endpoints]
+    .flat()
+    .map((one) => splitAddress(withPort(one)));
+});
 
 /** The port of the peer's API at one of its hosts. */
 export function apiPortOf(peer: PeerView, host: string): number | undefined {
-  const withPort = (url: string): string =>
-    /:\d+$/.test(url) ? authorityOf(url) : `${authorityOf(url)}:${url.startsWith('https:') ? 443 : 80}`;
-  const all = [peer.address, peer.inside_address ?? [], peer.endpoints]
-    .flat()
-    .map((one) => splitAddress(withPort(one)));
+  const all = apisOf(peer);
   return (all.find((one) => one.host === host) ?? all[0])?.port;
 }
 

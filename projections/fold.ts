@@ -207,6 +207,12 @@ export class Fold implements Views {
     return this.#outdated;
   }
 
+  /** Judges the claims of events that are about to be folded. One judgement reads all claims, so one for each would be quadratic. */
+  foresee(events: readonly StoredEvent[]): void {
+    const claims = events.flatMap((event) => (event.stream === 'config' && claimOf(event)) || []);
+    if (claims.filter((claim) => this.#roles.add(claim)).length > 0) this.#judge();
+  }
+
   /** Folds one event; false when it changed nothing (local, folded before, refused, or past the end of its origin's history). */
   apply(event: StoredEvent): boolean {
     if (event.stream !== 'config') return false;

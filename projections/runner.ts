@@ -194,6 +194,7 @@ class Runner implements Projections {
     this.#fold = snapshot?.fold ?? new Fold(undefined, this.#trusts);
     this.#position = snapshot?.position ?? (0 as Position);
     for (const page of pagesAfter(log, this.#position)) {
+      this.#fold.foresee(page);
       for (const event of page) if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = page.at(-1)?.position ?? this.#position;
     }
@@ -329,7 +330,9 @@ class Runner implements Projections {
   }
 
   #follow(events: readonly StoredEvent[]): void {
-    for (const event of this.#fold.reveal() ? outlineOf(events) : events) {
+    const unfolded = this.#fold.reveal() ? outlineOf(events) : events;
+    this.#fold.foresee(unfolded);
+    for (const event of unfolded) {
       if (this.#fold.apply(event)) this.#sinceSnapshot += 1;
       this.#position = event.position;
     }
