@@ -2,11 +2,13 @@
 
 import { conflictText, keptSourcesAt } from '../../projections/desired/kept-sources.ts';
 import type { LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import { clientNetworks, segmentsOf, siteSegments } from '../../projections/desired/segments.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
-import type { PeerView, ServiceView } from '../../projections/views.ts';
+import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
 import type { ApiContext } from './context.ts';
 
@@ -23,6 +25,10 @@ function lanClash(entry: PeerView, networks: readonly LocalNetwork[]): KeptSourc
     }
   return undefined;
 }
+
+const conflictsAt = memoLast(
+  (views: Views, exit: PeerId, _peers: unknown, _services: unknown) => keptSourcesAt(views, exit).conflicts,
+);
 
 /** Only the ends of a service have its faults, and only an exit knows its conflicts. */
 export function keptSourceFaults({
@@ -43,7 +49,7 @@ export function keptSourceFaults({
     if (!entry.client_networks?.length && entry.site_id === undefined)
       return { kind: 'no_networks', peer: entry.name };
     if (!isExit) return null;
-    conflicts ??= keptSourcesAt(views, local).conflicts;
+    conflicts ??= conflictsAt(views, local, views.peers.list(), views.services.list());
     const conflict = conflicts.find((one) => one.entry === entry.id);
     if (conflict !== undefined) return { kind: 'conflict', text: conflictText(views, conflict) };
     own ??= networks();

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type {
   DefaultRoutes,
   DesiredFirewall,
@@ -95,6 +96,7 @@ export function createDesired(deps: DesiredDeps): Desired {
     name: N,
     digestOf: (part: DesiredServices[N]) => Digest,
   ) {
+    let last: { readonly part: DesiredServices[N]; readonly digest: Digest } | undefined;
     const adjust = memoLast(
       (
         _configured: DesiredServices[N],
@@ -117,7 +119,10 @@ export function createDesired(deps: DesiredDeps): Desired {
             | readonly Cidr[]
             | undefined,
         });
-        return { part, digest: digestOf(part) };
+        // Most outages of a hub's branches change no rule, and another object would make the reconcilers compile all of them again.
+        if (last === undefined || !isDeepStrictEqual(part, last.part))
+          last = { part, digest: digestOf(part) };
+        return last;
       },
     );
     return () =>

@@ -10,8 +10,9 @@ const POLL_MS = 1_000;
 /** Hundreds of interfaces have thousands of parameters. Those are read in rotation, so many at each poll. */
 const KEYS_A_POLL = 250;
 
-/** A netconf notice follows each change of the first three, and the last two are no settings. */
-const UNPOLLED = /\.(forwarding|ip_forward|rp_filter|boot_id|tcp_available_congestion_control)$/;
+/** A netconf notice follows each change of the first three, and a tunnel without IPv6 loses its route. The last two are no settings. */
+const UNPOLLED =
+  /\.(forwarding|ip_forward|rp_filter|arctun\w+\.disable_ipv6|boot_id|tcp_available_congestion_control)$/;
 
 export interface WatchedSysctl {
   readonly sysctl: PlainSysctl;

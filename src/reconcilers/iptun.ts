@@ -28,7 +28,13 @@ import type { Clock } from '../vocabulary/clock.ts';
 import type { Difference, ObserveScope, Plan, Reconciler, SysctlMemory } from './contract.ts';
 import { readIpFamilies } from './ip-families.ts';
 import { createTunnelConfig, type EndpointOf, type PathsOf } from './iptun/config.ts';
-import { compareDevices, deviceProblems, type ObservedDevices, stillMissing } from './iptun/devices.ts';
+import {
+  areSound,
+  compareDevices,
+  deviceProblems,
+  type ObservedDevices,
+  stillMissing,
+} from './iptun/devices.ts';
 import { createFlowReview } from './iptun/flow-review.ts';
 import { type ObservedClamps, observeClamps } from './iptun/mss-clamps.ts';
 import {
@@ -361,7 +367,9 @@ export function createIptunReconciler(deps: IptunDeps): Reconciler<DesiredTunnel
       const guard = [desired.firewall.guarded_peers, desired.firewall.guarded_networks];
       if (guard.some(Boolean) && !isDeepStrictEqual(guard, awaitedGuard)) await deps.awaitFirewall?.();
       awaitedGuard = guard;
-      faults = await engine.configure(meanwhile, { keepsDevices: observed === undefined });
+      faults = await engine.configure(meanwhile, {
+        keepsDevices: observed === undefined || areSound(desired.iptun.peers, observed),
+      });
       if (observed === undefined) await applyTable(planned);
       else {
         await setParameters(kernel, (await parametersFor(desired, observed.families)).wanted, deps.memory);

@@ -76,8 +76,10 @@ export const hexOfDevice = (name: string): string =>
     .toString('hex')
     .padEnd(2 * NAME_BYTES, '0');
 
+const FLAG_WORDS = [0, 1, 2, 3, 4, 5, 6, 7].map((flags) => hostWord(flags));
+
 export function readCountKey(key: string) {
-  const flags = [0, 1, 2, 3, 4, 5, 6, 7].findIndex((one) => key.endsWith(hostWord(one)));
+  const flags = FLAG_WORDS.indexOf(key.slice(-8));
   return {
     address: key.slice(0, -16),
     protocol: key.slice(-16, -8) === PROTOCOLS.tcp ? 'tcp' : 'udp',

@@ -38,6 +38,15 @@ export const stillMissing = ({ mark, services: [first] }: Peer): Difference => (
   ...(first && { service_id: first.service_id }),
 });
 
+/** No device that the engine holds needs a repair or another name. */
+export function areSound(peers: readonly Peer[], observed: ObservedDevices): boolean {
+  const held = peers.filter(({ peer_id }) => observed.devices.has(peer_id));
+  return (
+    held.every(({ peer_id, mark }) => observed.devices.get(peer_id)?.name === deviceName(mark)) &&
+    compareDevices(held, observed).differences.length === 0
+  );
+}
+
 /** `usable`: by peer, the devices that a route can lead to. */
 export function compareDevices(peers: readonly Peer[], { devices, links, addresses }: ObservedDevices) {
   const differences: Difference[] = [];

@@ -7,12 +7,16 @@ import type {
   RouteRequest,
   RuleRequest,
 } from '../../kernel/contract.ts';
+import { ARCTIC_PROTOCOL, KERNEL_PROTOCOL } from '../../kernel/rt/schema.ts';
 import { deviceName } from '../../rules/shared/devices.ts';
 import { MARK } from '../../rules/state.ts';
 import type { Difference } from '../contract.ts';
 import { isOwnRoute, isOwnRule } from '../ownership.ts';
 import { ANYWHERE, hasSameOptions, toRouteRequest } from '../policy-routes.ts';
 import { advanceOf, PRIORITIES, passSourceChecks, planRules } from '../policy-rules.ts';
+
+/** So many tables are listed one by one. A list by protocol is one request, but makes the kernel walk a router's whole table. */
+const MAX_TABLE_LISTS = 16;
 
 /** Leads marked packets to the table of their peer; the table's number is the mark. */
 const ruleOf = (family: IpFamily, priority: number, mark: number): RuleRequest => ({
@@ -74,8 +78,15 @@ export async function observeTunnelRouting(
       );
     rules.push(...ours);
     const tables = ours.map(({ table }) => table).filter((table) => table !== 0);
-    for (const table of new Set([...marks, ...tables]))
-      routes.push(...(await kernel.rt.routes({ family, table })).filter(isOwnRoute));
+    const wanted = new Set([...marks, ...tables]);
+    const filters =
+      wanted.size > MAX_TABLE_LISTS
+        ? [KERNEL_PROTOCOL, ARCTIC_PROTOCOL].map((protocol) => ({ protocol }))
+        : Array.from(wanted, (table) => ({ table }));
+    for (const filter of filters) {
+      const found = await kernel.rt.routes({ family, ...filter });
+      routes.push(...found.filter((route) => wanted.has(route.table) && isOwnRoute(route)));
+    }
   }
   const checksMarks = (await kernel.sysctl.read('net.ipv4.conf.all.src_valid_mark')) === '1';
   return { checksMarks, rules, advance, routes };
