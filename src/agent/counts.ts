@@ -54,22 +54,32 @@ export async function startCounts(
   /** By peer, as of the last reading. */
   let paths: ReadonlyMap<string, readonly PathReport[]> = new Map();
 
+  const lastPlaces = new WeakMap<
+    PeerView,
+    { readonly inputs: readonly unknown[]; readonly place: PeerPlace }
+  >();
+
+  /** The same object while the addresses stay. */
   function placeOf(peer: PeerView): PeerPlace {
     const data = gossip.dataEndpoints(peer.id);
     const apis = apisOf(peer);
-    return {
+    const resolved = [...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host));
+    const used = [
+      addresses.inUse(peer.id)?.ip,
+      gossip.sourceOf(peer.id),
+      ...(paths.get(peer.id) ?? []).map(({ remoteIp }) => remoteIp),
+    ];
+    const [inputs, last] = [[data, used.length, ...used, ...resolved], lastPlaces.get(peer)];
+    if (last?.inputs.length === inputs.length && last.inputs.every((one, at) => one === inputs[at]))
+      return last.place;
+    const place: PeerPlace = {
       peerId: peer.id,
-      listed: [
-        ...[...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host)),
-        ...Object.values(peer.uplink_addresses ?? {}).flat(),
-      ],
-      used: [
-        addresses.inUse(peer.id)?.ip,
-        gossip.sourceOf(peer.id),
-        ...(paths.get(peer.id) ?? []).map(({ remoteIp }) => remoteIp),
-      ].filter((ip) => ip !== undefined),
+      listed: [...resolved, ...Object.values(peer.uplink_addresses ?? {}).flat()],
+      used: used.filter((ip) => ip !== undefined),
       ports: [...data.flatMap(dataPorts), ...apis.map(({ port }) => ({ protocol: 'tcp', port }) as const)],
     };
+    lastPlaces.set(peer, { inputs, place });
+    return place;
   }
 
   const lines = settings.observeOnly
@@ -102,6 +112,7 @@ export async function startCounts(
     projections.bus.on('changed', (name) => void (name === 'peers' && lines.follow()));
   }
 
+  const changedTunnels = tunnel.followChanges();
   const share = createUplinkShares();
   const totals = new Map<string, Bytes>();
   let readAt = Number.NEGATIVE_INFINITY;
@@ -123,7 +134,8 @@ export async function startCounts(
       ofPeers = waits ? [] : ((await lines?.take(payload.services)) ?? null);
       const uplinks = waits ? [] : share(lines?.takeDevices() ?? new Map(), ownUplinks(), reports);
       for (const row of uplinks) addBytes(totals, row.uplink, row);
-      return { ...payload, lines: ofPeers, uplinks, tunnels: tunnel.stats().peers };
+      const tunnels = [...changedTunnels()].flatMap((peer) => tunnel.statsOf(peer) ?? []);
+      return { ...payload, lines: ofPeers, uplinks, tunnels };
     },
   };
 }

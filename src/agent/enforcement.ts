@@ -180,7 +180,7 @@ export function wireEnforcement(
   });
   const watchRecovery = createRecovery({
     desired: desiredNow,
-    relay: oncePerTick(() => engine.stats().services),
+    relay: () => engine.counters().services,
     tunnels: oncePerTick(() => tunnel.stats().peers),
   });
   const isLocal = (service: string, client: string) => isLocalClient(views, service, client);

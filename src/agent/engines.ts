@@ -55,7 +55,7 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
   /** Without uplinks in the cluster, the engines are not asked. */
   const pathReports = (): readonly Report[] =>
     views.peers.list().some(({ uplinks }) => uplinks)
-      ? [...engine.stats().paths, ...tunnel.stats().peers.flatMap(({ paths = [] }) => paths)]
+      ? [...engine.counters().paths, ...tunnel.stats().peers.flatMap(({ paths = [] }) => paths)]
       : [];
   const counts = await startCounts(core, peering, engine, pathReports);
   await handover.startEngine(engine);

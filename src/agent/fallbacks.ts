@@ -14,7 +14,7 @@ export function wireFallbacks(
   record: Core['record'],
 ): void {
   function ofLinks(): FallbackUse[] {
-    const { carriers } = engine.stats();
+    const { carriers } = engine.counters();
     return engine.configured().peers.map(({ peerId }) => {
       const works =
         !isFailing(carriers[peerId]?.phase) && gossip.observed(peerId as PeerId).state === 'active';

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { listedKeys } from '../../projections/access/listing.ts';
 import type { RouteClass } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import { otherBranch, tableOf } from '../../projections/sites/table.ts';
-import { oncePerTick } from '../engines/once-per-tick.ts';
-import type { TproxyService } from '../engines/tproxy/contract.ts';
+import type { TproxyConfig, TproxyService } from '../engines/tproxy/contract.ts';
 import { createAccessCounts } from '../measurements/access/counts.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
 import { createMeasurements } from '../measurements/measurements.ts';
@@ -29,10 +29,10 @@ export function wireMeasurements(core: Core) {
       );
       const endAt = (side: Side) => (service: TproxyService) =>
         [service.serviceId, { side, peerId: service.peerId, limitBits: service.limitBitsPerSecond }] as const;
-      const ends = oncePerTick(() => {
-        const { entries, exits } = engine.configured();
-        return new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]);
-      });
+      const endsOf = memoLast(
+        ({ entries, exits }: TproxyConfig) =>
+          new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]),
+      );
       const keys = () => listedKeys(views);
       const measurements = createMeasurements(
         {
@@ -44,8 +44,8 @@ export function wireMeasurements(core: Core) {
           clock,
           logger,
           counts,
-          relay: engine,
-          endOf: (id) => ends().get(id),
+          relay: { stats: engine.counters },
+          endOf: (id) => endsOf(engine.configured()).get(id),
           async routeFinder() {
             const now = await classes();
             return (client, server, traffic) => findRoute(now, client, server, traffic);

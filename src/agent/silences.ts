@@ -5,17 +5,17 @@ import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
 export function wireSilences({ clock }: Core, { engine, tunnel }: Engines, record: Core['record']) {
-  function contacts(): readonly Contact[] {
-    const { carriers } = engine.stats();
-    return tunnel.stats().peers.map(({ peerId, phase, heardAgoMs }) => {
-      const ages = [heardAgoMs, carriers[peerId]?.heardAgo].flatMap((ms) => ms ?? []);
-      return {
-        peerId,
-        heardAgoMs: ages.length === 0 ? null : Math.min(...ages),
-        tunnel: phase === 'up' ? 'works' : isFailing(phase) ? 'fails' : 'unknown',
-        tcpFails: isFailing(carriers[peerId]?.phase),
-      };
-    });
+  function contactOf(peerId: string): Contact | undefined {
+    const [stats, links] = [tunnel.statsOf(peerId), engine.counters().carriers[peerId]];
+    if (stats === undefined) return undefined;
+    const ages = [stats.heardAgoMs, links?.heardAgo].flatMap((ms) => ms ?? []);
+    return {
+      peerId,
+      heardAgoMs: ages.length === 0 ? null : Math.min(...ages),
+      tunnel: stats.phase === 'up' ? 'works' : isFailing(stats.phase) ? 'fails' : 'unknown',
+      tcpFails: isFailing(links?.phase),
+    };
   }
-  return createSilenceWatch({ clock, contacts, record });
+  const [inRelay, inTunnel] = [engine.followChanges(), tunnel.followChanges()];
+  return createSilenceWatch({ clock, changedPeers: () => inRelay().union(inTunnel()), contactOf, record });
 }

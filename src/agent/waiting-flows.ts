@@ -1,7 +1,7 @@
 /** Hurries the control plane while flows or services wait for a link: they need a session with the peer, and its address. */
 
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
-import { exitsOf } from '../engines/tproxy/outages.ts';
+import { indexOf } from '../engines/tproxy/service-index.ts';
 import type { GossipService } from '../gossip/gossip.ts';
 import { recurring } from '../scheduling/recurring.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
@@ -12,7 +12,7 @@ export interface WaitingFlowsDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
   /** Gossip may write, so it waits for the write under way. */
   readonly whenFree?: (run: () => void) => void;
-  readonly engine: Pick<TproxyEngine, 'configured' | 'stats'>;
+  readonly engine: Pick<TproxyEngine, 'configured' | 'counters' | 'followChanges'>;
   readonly gossip: Pick<GossipService, 'hurry' | 'isSilent'>;
   readonly location: Pick<Location, 'hurry'>;
 }
@@ -24,18 +24,18 @@ const LOST_PEER_MS = 3_000;
 /** Such tries at once. Each costs a key pair, and hundreds of a hub's branches may be closed for the night. */
 const MAX_LOST_TRIES = 8;
 
-/** The counters are by service, so every exit of such a service is named. */
-function awaitedPeers(engine: WaitingFlowsDeps['engine']): ReadonlySet<string> {
-  const { entries, exits } = engine.configured();
-  const { services } = engine.stats();
-  const waits = (id: string, side: 'entry' | 'exit') => (services[id]?.[side].detail?.suspended ?? 0) > 0;
-  return new Set([
-    ...entries.filter(({ serviceId }) => waits(serviceId, 'entry')).flatMap(exitsOf),
-    ...exits.filter(({ serviceId }) => waits(serviceId, 'exit')).map(({ peerId }) => peerId),
-  ]);
+/** The counters are by service, so every exit of a waiting service counts. */
+function isAwaited(engine: WaitingFlowsDeps['engine'], peerId: string): boolean {
+  const { entriesTo, exitsFrom } = indexOf(engine.configured());
+  const { services } = engine.counters();
+  const waits = (side: 'entry' | 'exit', byPeer: typeof entriesTo) =>
+    byPeer.get(peerId)?.some(({ serviceId }) => (services[serviceId]?.[side].detail?.suspended ?? 0) > 0);
+  return waits('entry', entriesTo) || waits('exit', exitsFrom) || false;
 }
 
 export function watchWaitingFlows({ clock, whenFree, engine, gossip, location }: WaitingFlowsDeps) {
+  const changedPeers = engine.followChanges();
+  const awaited = new Set<PeerId>();
   const idle = recurring(clock, PAUSE.idle, look, whenFree);
   const waiting = recurring(clock, PAUSE.waiting, look, whenFree);
   /** The silent peers take turns. */
@@ -50,7 +50,10 @@ export function watchWaitingFlows({ clock, whenFree, engine, gossip, location }:
   }
 
   function look(): void {
-    const peers = [...awaitedPeers(engine)] as PeerId[];
+    for (const peer of changedPeers())
+      if (isAwaited(engine, peer)) awaited.add(peer as PeerId);
+      else awaited.delete(peer as PeerId);
+    const peers = [...awaited];
     const answering = peers.filter((peer) => gossip.hurry(peer));
     if (answering.length > 0) location.hurry();
     (peers.length > 0 ? idle : waiting).stop();

@@ -12,20 +12,16 @@ export interface Sight {
 }
 
 /** By exit. */
-export type Doubts = ReadonlyMap<PeerId, Outage>;
+type Doubts = ReadonlyMap<PeerId, Outage>;
 
 /** The tunnel's probes notice a silence first, so they speak for TCP too. */
-export function nextDoubts(exits: Iterable<PeerId>, before: Doubts, { since, tunnelPhase }: Sight): Doubts {
-  const doubts = new Map<PeerId, Outage>();
-  for (const exit of exits) {
-    const isSilent = isFailing(tunnelPhase(exit) ?? 'probing');
-    const next = nextOutage(
-      before.get(exit),
-      isSilent ? { since, reason: 'the exit does not respond' } : null,
-    );
-    if (next !== undefined) doubts.set(exit, next);
-  }
-  return doubts;
+export function nextDoubt(
+  exit: PeerId,
+  before: Outage | undefined,
+  { since, tunnelPhase }: Sight,
+): Outage | undefined {
+  const isSilent = isFailing(tunnelPhase(exit) ?? 'probing');
+  return nextOutage(before, isSilent ? { since, reason: 'the exit does not respond' } : null);
 }
 
 /** @param relays the exits that pass the traffic on. The others are the gateways of the far site. */

@@ -1,7 +1,8 @@
 /** Chooses the exit of each service from the engines' measurements, and records every switch. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { AnyNewEvent } from '../../events/envelope.ts';
-import type { DesiredTproxyService } from '../../projections/desired/contract.ts';
+import type { DesiredServices, DesiredTproxyService } from '../../projections/desired/contract.ts';
 import type { Projections } from '../../projections/runner.ts';
 import type { TunnelEngine, TunnelPeerStats } from '../engines/iptun/contract.ts';
 import type { Outages } from '../engines/tproxy/outages.ts';
@@ -12,7 +13,7 @@ import { isoTime } from '../vocabulary/time/hlc.ts';
 import { bypassedTunnels, exitsOfEntry } from './adjust.ts';
 import { choosePaths, nextOutage, type Outage, type Plane, reasonOf } from './choose-exit.ts';
 import type { Detours, ExitWatch, Observed, Path, ServicePaths } from './contract.ts';
-import { type Doubts, doubtsAbout, nextDoubts, type Sight } from './doubts.ts';
+import { doubtsAbout, nextDoubt, type Sight } from './doubts.ts';
 import { observed } from './observed.ts';
 import { bestPathKind, STANDBY_ONLY_REASON, type UplinkPath } from './standby-only.ts';
 
@@ -20,7 +21,7 @@ export interface FailoverDeps {
   readonly clock: Clock;
   readonly projections: Pick<Projections, 'desired' | 'bus'>;
   readonly outages: Outages;
-  readonly tunnel: Pick<TunnelEngine, 'review' | 'stats' | 'onDoubt'>;
+  readonly tunnel: Pick<TunnelEngine, 'port' | 'review' | 'statsOf' | 'followChanges' | 'onDoubt'>;
   readonly pathsTo: (exit: PeerId) => readonly UplinkPath[];
   /** The kernel does not have the newest choice for this plane yet. */
   readonly isPending: (plane: Plane) => boolean;
@@ -98,6 +99,32 @@ const isDetour = ({ fault, skipped }: Path): boolean => fault !== null || skippe
 const detoursAmong = (all: Detours): Detours =>
   new Map([...all].filter(([, { tcp, tunnel }]) => isDetour(tcp) || isDetour(tunnel)));
 
+/** The last review of one service. */
+interface Choice {
+  readonly first: PeerId;
+  readonly paths: ServicePaths;
+  /** By `keyOf`. */
+  readonly known: ReadonlyMap<string, Outage>;
+  /** The faults of the exits behind the one in use. */
+  readonly standbys: Path['skipped'];
+}
+const keyOf = (plane: Plane, exit: PeerId): string => `${plane} ${exit}`;
+
+type Plan = ReturnType<typeof planOf>;
+
+function planOf(entries: readonly DesiredTproxyService[], services: DesiredServices['firewall']['services']) {
+  const byExit = new Map<string, DesiredTproxyService[]>();
+  for (const entry of entries)
+    for (const exit of exitsOfEntry(entry)) byExit.getOrInsert(exit, []).push(entry);
+  return {
+    entries,
+    services,
+    byExit,
+    relayed: new Set(entries.filter(hasRelays).flatMap(exitsOfEntry)),
+    refusing: new Set(services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : []))),
+  };
+}
+
 /** The reconcilers follow `detours`. The log and every answer follow `inForce`, where an outage ends only with its rules. */
 export function createFailover(
   deps: FailoverDeps,
@@ -106,115 +133,141 @@ export function createFailover(
   const detours = observed<Detours>(new Map());
   let inForce: Detours = new Map();
   let cancelReport: (() => void) | undefined;
-  /** By service, plane and exit. */
-  let known = new Map<string, Outage>();
-  let standbys = new Map<ServiceId, Path['skipped']>();
+  let plan: Plan | undefined;
+  const choices = new Map<ServiceId, Choice>();
+  const changedTunnels = tunnel.followChanges();
+  /** The exits that the next review visits in any case, because time alone may change the choice. */
+  const unsettled = new Set<string>();
   let recorded = new Map<ServiceId, Recorded>();
-  let refusing: ReadonlySet<ServiceId> = new Set();
   let bypassed: ReadonlySet<PeerId> = new Set();
-  let doubts: Doubts = new Map();
+  const doubts = new Map<PeerId, Outage>();
   let cancelHaste: (() => void) | undefined;
   let isRunning = false;
 
-  function review(): void {
-    const { entries } = projections.desired('tproxy');
-    refusing = new Set(
-      projections
-        .desired('firewall')
-        .services.flatMap((one) => (one.on_failure === 'reject' ? one.service_id : [])),
+  /** Undefined while the engine does not run the service, or if this host is a clone. */
+  function choose(entry: DesiredTproxyService, last: Choice | undefined, sight: Sight): Choice | undefined {
+    const { service_id, relay_peer_ids: relays } = entry;
+    const tcp = outages.faultsOf(service_id) ?? (relays && ({} as Record<string, undefined>));
+    if (tcp === undefined) return undefined;
+    const { since } = sight;
+    const exits = exitsOfEntry(entry);
+    const kindOf = (plane: Plane, exit: PeerId) =>
+      entry.avoids_standby ? bestPathKind(pathsTo(exit), plane, entry.transport_type !== 'tcp') : 'active';
+    const known = new Map<string, Outage>();
+    for (const exit of exits)
+      for (const plane of PLANES) {
+        const reason =
+          plane === 'tcp' ? tcp[exit] : tunnelFault(tunnel.statsOf(exit), tunnel.port, tcp[exit] != null);
+        const [before, kind] = [last?.known.get(keyOf(plane, exit)), kindOf(plane, exit)];
+        const replies = reason == null || (plane === 'tcp' && outages.answers(exit));
+        const outage =
+          replies && kind === 'standby'
+            ? nextOutage(before, { since, reason: STANDBY_ONLY_REASON }, true)
+            : replies && kind === 'none' && before?.wellFor === 0
+              ? before
+              : nextOutage(before, reason == null ? null : { since, reason });
+        if (outage !== undefined) known.set(keyOf(plane, exit), outage);
+        // A hold-down runs, a silent tunnel is about to count as down, or the watch of the paths has a say.
+        const waits = plane === 'tunnel' && tcp[exit] != null && reason === null;
+        if (outage?.wellFor || waits || entry.avoids_standby) unsettled.add(exit);
+      }
+    const used = detours.current().get(service_id);
+    const outageOf = (plane: Plane, exit: PeerId) => known.get(keyOf(plane, exit));
+    const isDown = (plane: Plane, exit: PeerId) => outageOf(plane, exit)?.wellFor === 0;
+    const chosen = choosePaths(
+      exits,
+      used,
+      outageOf,
+      relays && doubtsAbout(exits, relays, used, doubts, sight, isDown),
     );
-    const tcpReasons = outages.review();
-    tunnel.review(new Set(entries.flatMap(exitsOfEntry)));
-    const { port, peers } = tunnel.stats();
-    const tunnels = new Map(peers.map((peer) => [peer.peerId, peer]));
-    const since = isoTime(clock.now());
-    const last = known;
-    known = new Map();
-    standbys = new Map();
-    const next = new Map<ServiceId, ServicePaths>();
-    const firsts = new Map<ServiceId, PeerId>();
-    const relayed = new Set(entries.filter(hasRelays).flatMap(exitsOfEntry));
-    const sight: Sight = {
-      since,
-      tunnelPhase: (exit) => tunnels.get(exit)?.phase,
-      isUntriedByTcp: outages.isUntried,
-    };
-    doubts = nextDoubts(relayed, doubts, sight);
-    for (const entry of entries) {
-      const { service_id, relay_peer_ids: relays } = entry;
-      const tcp = tcpReasons.get(service_id) ?? (relays && ({} as Record<string, undefined>));
-      // The engine does not run the service yet, or this host is a clone.
-      if (tcp === undefined) continue;
-      const exits = exitsOfEntry(entry);
-      const keyOf = (plane: Plane, exit: PeerId): string => `${service_id} ${plane} ${exit}`;
-      const kindOf = (plane: Plane, exit: PeerId) =>
-        entry.avoids_standby ? bestPathKind(pathsTo(exit), plane, entry.transport_type !== 'tcp') : 'active';
-      for (const exit of exits)
-        for (const plane of PLANES) {
-          const reason =
-            plane === 'tcp' ? tcp[exit] : tunnelFault(tunnels.get(exit), port, tcp[exit] != null);
-          const [before, kind] = [last.get(keyOf(plane, exit)), kindOf(plane, exit)];
-          const replies = reason == null || (plane === 'tcp' && outages.answers(exit));
-          const outage =
-            replies && kind === 'standby'
-              ? nextOutage(before, { since, reason: STANDBY_ONLY_REASON }, true)
-              : replies && kind === 'none' && before?.wellFor === 0
-                ? before
-                : nextOutage(before, reason == null ? null : { since, reason });
-          if (outage !== undefined) known.set(keyOf(plane, exit), outage);
-        }
-      const used = detours.current().get(service_id);
-      const outageOf = (plane: Plane, exit: PeerId) => known.get(keyOf(plane, exit));
-      const isDown = (plane: Plane, exit: PeerId) => outageOf(plane, exit)?.wellFor === 0;
-      const chosen = choosePaths(
-        exits,
-        used,
-        outageOf,
-        relays && doubtsAbout(exits, relays, used, doubts, sight, isDown),
-      );
-      // The hold-down prolongs a bypass, and never begins one. A service with `reject` has none.
-      const { exit, fault } = chosen.tcp;
-      const isBypassed = used?.tcp.fault && !refusing.has(service_id);
-      const isBack = fault && !isBypassed && outages.answers(exit) && kindOf('tcp', exit) === 'active';
-      const paths = isBack ? { ...chosen, tcp: { exit, skipped: [], fault: null } } : chosen;
-      const answers = tunnels.get(paths.tunnel.exit)?.phase === 'up';
-      const outlastsTcp =
-        used?.tcp.fault && paths.tcp.fault && !paths.tunnel.fault && (answers || used.tunnel.outlastsTcp);
-      next.set(
-        service_id,
-        outlastsTcp ? { ...paths, tunnel: { ...paths.tunnel, outlastsTcp: true } } : paths,
-      );
-      firsts.set(service_id, exits[0]);
-      const faults = exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {
-        const outage = PLANES.map((plane) => known.get(keyOf(plane, peer_id))).find(
+    // The hold-down prolongs a bypass, and never begins one. A service with `reject` has none.
+    const { exit, fault } = chosen.tcp;
+    const isBypassed = used?.tcp.fault && !plan?.refusing.has(service_id);
+    const isBack = fault && !isBypassed && outages.answers(exit) && kindOf('tcp', exit) === 'active';
+    const paths = isBack ? { ...chosen, tcp: { exit, skipped: [], fault: null } } : chosen;
+    const outlastsTcp =
+      used?.tcp.fault &&
+      paths.tcp.fault &&
+      !paths.tunnel.fault &&
+      (sight.tunnelPhase(paths.tunnel.exit) === 'up' || used.tunnel.outlastsTcp);
+    return {
+      first: exits[0],
+      paths: outlastsTcp ? { ...paths, tunnel: { ...paths.tunnel, outlastsTcp: true } } : paths,
+      known,
+      standbys: exits.slice(exits.indexOf(paths.tcp.exit) + 1).flatMap((peer_id) => {
+        const outage = PLANES.map((plane) => outageOf(plane, peer_id)).find(
           (one) => one?.wellFor === 0 && !one.isStandbyOnly,
         );
         return outage ? [{ peer_id, ...outage.fault }] : [];
-      });
-      if (faults.length > 0) standbys.set(service_id, faults);
-    }
-    detours.set(detoursAmong(next));
-    report(next, firsts);
+      }),
+    };
   }
 
-  function report(chosen: Detours, firsts: ReadonlyMap<ServiceId, PeerId>): void {
+  function replan(next: Plan): Plan {
+    const exits = new Set(next.byExit.keys());
+    tunnel.review(exits);
+    for (const exit of exits) unsettled.add(exit);
+    const ids = new Set(next.entries.map(({ service_id }) => service_id));
+    for (const id of choices.keys()) if (!ids.has(id)) choices.delete(id);
+    for (const exit of doubts.keys()) if (!next.relayed.has(exit)) doubts.delete(exit);
+    return next;
+  }
+
+  /** Visits only the services with an exit that has changed. */
+  function review(): void {
+    const [{ entries }, { services }] = [projections.desired('tproxy'), projections.desired('firewall')];
+    let hasChanged = false;
+    if (plan?.entries !== entries || plan.services !== services) {
+      plan = replan(planOf(entries, services));
+      hasChanged = true;
+    }
+    const { byExit, relayed } = plan;
+    const due = [...outages.review().union(changedTunnels()).union(unsettled)] as PeerId[];
+    unsettled.clear();
+    const sight: Sight = {
+      since: isoTime(clock.now()),
+      tunnelPhase: (exit) => tunnel.statsOf(exit)?.phase,
+      isUntriedByTcp: outages.isUntried,
+    };
+    for (const exit of due.filter((one) => relayed.has(one))) {
+      const doubt = nextDoubt(exit, doubts.get(exit), sight);
+      if (doubt === undefined) doubts.delete(exit);
+      else doubts.set(exit, doubt);
+      if (doubt?.wellFor) unsettled.add(exit);
+    }
+    for (const entry of new Set(due.flatMap((exit) => byExit.get(exit) ?? []))) {
+      const last = choices.get(entry.service_id);
+      const choice = choose(entry, last, sight);
+      if (choice === undefined) choices.delete(entry.service_id);
+      else choices.set(entry.service_id, choice);
+      if (isDeepStrictEqual(choice?.paths, last?.paths)) continue;
+      hasChanged = true;
+      // The next choice depends on this one.
+      unsettled.add(entry.peer_id);
+    }
+    if (!hasChanged) return;
+    detours.set(detoursAmong(new Map(Array.from(choices, ([id, { paths }]) => [id, paths]))));
+    report();
+  }
+
+  function report(): void {
     cancelReport?.();
     const lastRecorded = recorded;
     recorded = new Map();
     const next = new Map<ServiceId, ServicePaths>();
     const events: AnyNewEvent[] = [];
     let isWaiting = false;
-    for (const [id, paths] of chosen) {
+    for (const [id, { paths, first }] of choices) {
       const last = inForce.get(id);
       const waits = (plane: Plane) => last?.[plane].fault && !paths[plane].fault && isPending(plane);
       let now = last && waits('tunnel') ? { ...paths, tunnel: last.tunnel } : paths;
       // The TCP of a service with `reject` is never bypassed, so its return needs no rule.
-      if (last && waits('tcp') && !refusing.has(id)) now = last;
+      if (last && waits('tcp') && !plan?.refusing.has(id)) now = last;
       const named = lastRecorded.get(id) ?? {};
       isWaiting ||= now !== paths;
       recorded.set(id, named);
       next.set(id, now);
-      events.push(...switches(id, firsts.get(id) as PeerId, last, now, named));
+      events.push(...switches(id, first, last, now, named));
     }
     inForce = detoursAmong(next);
 
@@ -225,7 +278,7 @@ export function createFailover(
     for (const entity of before)
       if (!bypassed.has(entity)) events.push({ type: 'tunnel.resumed', entity, data: {} });
     if (events.length > 0) record(events);
-    if (isWaiting) cancelReport = clock.after(RULES_EVERY_MS, () => report(chosen, firsts));
+    if (isWaiting) cancelReport = clock.after(RULES_EVERY_MS, report);
   }
 
   /** A new direct link begins on the hub, before the reconcilers see it. */
@@ -259,7 +312,8 @@ export function createFailover(
     },
     detours,
     inForce: () => inForce,
-    hasJustReturned: (service, exit) => (known.get(`${service} tcp ${exit}`)?.wellFor ?? 0) > 0,
-    standbyFaults: (service) => standbys.get(service) ?? [],
+    hasJustReturned: (service, exit) =>
+      (choices.get(service)?.known.get(keyOf('tcp', exit))?.wellFor ?? 0) > 0,
+    standbyFaults: (service) => choices.get(service)?.standbys ?? [],
   };
 }

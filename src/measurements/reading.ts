@@ -40,6 +40,8 @@ export interface Counters {
   readonly relay: RelayStats;
   /** The growth of one of the relay's counters. */
   readonly grown: (key: string, count: number) => number;
+  /** The counters without an open connection that a reading has seen. */
+  readonly quiet: WeakSet<object>;
   readonly endOf: (serviceId: string) => End | undefined;
   readonly keepsClients: boolean;
 }
@@ -53,6 +55,8 @@ type Load = Record<Way, { bits: number; flowBits: number }>;
 
 /** The first and the last reading may be very short, and a burst in them is no rate. */
 const LEAST_RATE_MS = 1_000;
+
+const IDLE = { mbps: 0, limited_by: 'idle' } as const;
 
 function countBytes(figures: Figures, sent: number, received: number, ms: number): void {
   count(figures, BYTES.out, sent);
@@ -143,6 +147,7 @@ export function readCounters(counters: Counters): Reading {
   );
   const host = { busy, flowBits: 0 };
   const loads = new Map<string, Load>();
+  const throughput = new Map<string, ServiceThroughput>();
   const services = [
     ...new Set([...Object.keys(relay.services), ...counted.services.map((one) => one.serviceId)]),
   ];
@@ -152,7 +157,14 @@ export function readCounters(counters: Counters): Reading {
     const { side } = end;
     const moved = payload.get(`${id} ${side}`);
     const peerId = moved?.peerId ?? end.peerId;
-    const { connections = 0, active = 0, refused = 0, failed = 0, detail } = relay.services[id]?.[side] ?? {};
+    const flows = relay.services[id]?.[side];
+    // Most services of a hub are idle. The relay keeps the object of counters that have not changed.
+    if (flows !== undefined && moved === undefined && counters.quiet.has(flows)) {
+      throughput.set(id, { peer_id: peerId, download: IDLE, upload: IDLE });
+      return [];
+    }
+    if (flows?.active === 0 && !flows.detail?.suspended) counters.quiet.add(flows);
+    const { connections = 0, active = 0, refused = 0, failed = 0, detail } = flows ?? {};
     const opened = grown(`${id} ${side} new`, connections);
     const waitMs = grown(`${id} ${side} wait`, detail?.limiterWaitMs ?? 0);
     const figures = figuresOf(cells, subjectOf(peerId, id, side));
@@ -175,7 +187,6 @@ export function readCounters(counters: Counters): Reading {
     return [{ id, ...end, peerId, moved, figures, load, waitMs, suspended: (detail?.suspended ?? 0) > 0 }];
   });
 
-  const throughput = new Map<string, ServiceThroughput>();
   for (const { id, side, peerId, limitBits, moved, figures, load, waitMs, suspended } of ends) {
     const paceOf = (way: Way) => {
       const observed: Observed = {

@@ -30,6 +30,7 @@ export function createRecorder({
 }: RecorderDeps) {
   let latest: Reading | undefined;
   const counters = new Map<string, number>();
+  const quiet = new WeakSet<object>();
   let last = { now: clock.now(), monotonic: clock.monotonic() };
   let isFailing = false;
   let running: Promise<void> | undefined;
@@ -50,7 +51,7 @@ export function createRecorder({
       // By the wall clock the readings of a minute add up exactly.
       const ms = Math.max(0, Math.abs(byWall - elapsed) < DRIFT_MS ? byWall : elapsed);
       last = time;
-      latest = readCounters({ ms, counted, relay: stats, grown, endOf, keepsClients });
+      latest = readCounters({ ms, counted, relay: stats, grown, quiet, endOf, keepsClients });
       isFailing = false;
       await onReading(time.now, latest, counted.flows);
     } catch (err) {

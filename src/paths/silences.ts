@@ -67,25 +67,31 @@ export function nextHearing(
 
 export interface SilenceWatchDeps {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
-  readonly contacts: () => readonly Contact[];
+  /** The peers whose contact may have changed since the last call. */
+  readonly changedPeers: () => ReadonlySet<string>;
+  /** Undefined for a peer with which this host has no service. */
+  readonly contactOf: (peerId: string) => Contact | undefined;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
-export function createSilenceWatch({ clock, contacts, record }: SilenceWatchDeps): Recurring {
-  let hearings = new Map<string, Hearing>();
+export function createSilenceWatch({ clock, changedPeers, contactOf, record }: SilenceWatchDeps): Recurring {
+  const hearings = new Map<string, Hearing>();
+  /** The peers whose silence time alone may confirm. */
+  const suspects = new Set<string>();
   return recurring(clock, LOOK_MS, () => {
-    const [before, now] = [hearings, clock.monotonic()];
-    hearings = new Map();
-    const present = contacts();
-    const listed = new Set(present.map(({ peerId }) => peerId));
-    // A silence ends with the last service to its peer.
-    const gone = [...before].flatMap(([peerId, { isRecorded }]): Contact | [] =>
-      isRecorded && !listed.has(peerId) ? { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } : [],
-    );
-    const events = [...present, ...gone].flatMap((contact) => {
-      const { hearing, event } = nextHearing(before.get(contact.peerId), contact, now);
-      if (hearing !== undefined && listed.has(contact.peerId)) hearings.set(contact.peerId, hearing);
+    const [due, now] = [changedPeers().union(suspects), clock.monotonic()];
+    suspects.clear();
+    const events = [...due].flatMap((peerId) => {
+      const [before, contact] = [hearings.get(peerId), contactOf(peerId)];
+      hearings.delete(peerId);
+      // A silence ends with the last service to its peer.
+      const gone = { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } as const;
+      if (contact === undefined) return (before?.isRecorded && nextHearing(before, gone, now).event) || [];
+      const { hearing, event } = nextHearing(before, contact, now);
+      if (hearing !== undefined) hearings.set(peerId, hearing);
+      const fails = contact.tcpFails || contact.tunnel === 'fails';
+      if (hearing !== undefined && fails && !hearing.isRecorded) suspects.add(peerId);
       return event ?? [];
     });
     if (events.length > 0) record(events);

@@ -37,7 +37,8 @@ function pair(seed: number) {
   let rate = bits;
   const selection = createSelection({
     clock: time.clock(),
-    peers: () => ['exit'],
+    isWanted: () => true,
+    changedPeers: () => new Set(['exit']),
     evidence: () => ({
       path: { state: 'up', roundTripMs: rtt, loss: 0.05, lossSamples: 0 },
       line,

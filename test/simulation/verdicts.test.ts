@@ -2,6 +2,7 @@
  * An answer about a moment must not depend on when it is asked, or on where the question starts. The real failover, damper and log
  * live through seeded faults and changes. The running agent's verdict on each moment is then compared with that of its log.
  */
+
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { AnyNewEvent } from '../../events/envelope.ts';
@@ -28,6 +29,7 @@ import {
   temporaryDirectory,
 } from '../unit/events/given-log.ts';
 import { VirtualClock } from '../unit/reconcilers/virtual-clock.ts';
+import { followStates } from './changed-peers.ts';
 
 /** Seed 14 damps the switch of an exit, and not the end of the outage that it follows. Every third seed has standby uplinks. */
 const STEPS = 70;
@@ -107,14 +109,20 @@ function createEntry(t: Test, seed: number) {
       projections,
       outages: {
         answers: (exit) => !down.tcp.has(exit),
-        review: () => new Map(SERVICES.map((id) => [id, faults()])),
+        review: followStates(
+          () => EXITS,
+          (exit) => faults()[exit],
+        )(),
+        faultsOf: faults,
       },
       pathsTo,
       isPending: () => false,
       tunnel: {
         review() {},
         onDoubt() {},
-        stats: () => ({ port: 4500, peers: EXITS.map(tunnelTo) }) as never,
+        port: 4500,
+        statsOf: tunnelTo as never,
+        followChanges: followStates(() => EXITS, tunnelTo),
       },
       record,
     });

@@ -12,6 +12,7 @@ import type {
   TunnelLink,
   UsageRow,
 } from '../contract.ts';
+import type { ChangedPeers } from '../peer-changes.ts';
 
 export interface TunnelSide {
   /** The service that takes what no route names (one with an interface of its own), or null. */
@@ -155,7 +156,7 @@ export interface TunnelEngine {
   start(): Promise<void>;
   /** Ends the threads, wipes the keys and lets the devices go. */
   stop(): Promise<void>;
-  /** Devices come and go; peers that remain keep their keys and counters. `keepsDevices`: all devices are known to be in place. */
+  /** Devices come and go; peers that remain keep their keys and counters. `keepsDevices`: the held devices are known to be sound. */
   configure(config: TunnelConfig, options?: { readonly keepsDevices: boolean }): Promise<DeviceFaults>;
   /** After a failed `configure`, this includes the part that took effect. */
   configured(): TunnelConfig;
@@ -175,7 +176,12 @@ export interface TunnelEngine {
   isOverLink(peerId: string): boolean;
   /** Uses the link, or closes it. */
   attachLink(link: TunnelLink): void;
+  readonly port: number;
   stats(): TunnelStats;
+  /** As of the last call of `stats`, or of a reader of the changes. Undefined for a peer without a tunnel. */
+  statsOf(peerId: string): TunnelPeerStats | undefined;
+  /** A peer changes with its statistics, and when it comes or goes. */
+  followChanges(): ChangedPeers;
   /** Sends a small datagram as a call does, which the peer counts and drops. False until the peer has been heard. */
   sendFiller(peerId: string): boolean;
   /** The source has opened this flow. With services in both directions, that decides the flow's service. Addresses are in hex. */

@@ -2,6 +2,7 @@ import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
 import { inSlices, type Work } from '../../scheduling/slices.ts';
 import type { UsageRow } from '../contract.ts';
+import { createPeerChanges } from '../peer-changes.ts';
 import type {
   DeviceFaults,
   TunnelConfig,
@@ -9,6 +10,7 @@ import type {
   TunnelEngine,
   TunnelKeySource,
   TunnelPeer,
+  TunnelPeerStats,
   TunnelPolicy,
 } from './contract.ts';
 import { Deadlines } from './deadlines.ts';
@@ -80,6 +82,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let life: 'new' | 'running' | 'stopped' = 'new';
   /** A tick must not drop a peer whose device is still being opened. */
   let wantedPeers: ReadonlySet<string> = new Set();
+  let exits: ReadonlySet<string> = new Set();
   /** Of threads that have ended. */
   let lastUsage: UsageRow[] = [];
   let keyIds = 0;
@@ -98,6 +101,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
   let turn: Promise<unknown> = Promise.resolve();
+
+  const changes = createPeerChanges(() => states.keys(), readIfOpen);
 
   const serviceNumber = (id: string): number => {
     const known = services.get(id);
@@ -120,6 +125,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       }),
       paths: new PeerPaths((to, mark) => pathMtu(addon, to, mark ?? options.ownMark)),
     });
+    if (exits.has(peerId)) made.role = 'exit';
     states.set(peerId, made);
     return made;
   }
@@ -170,7 +176,13 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     for (const peer of peers) {
       counted.set(peer.id, updated(counted.get(peer.id), peer));
       deadlines.add(ids[peer.id] ?? '', NOW);
+      changes.note(ids[peer.id] ?? '');
     }
+  }
+
+  /** The port stays open without a peer, and what comes in there still tells whether it can be reached. */
+  function readIfOpen(): void {
+    if (life === 'running' && slot >= 0) read();
   }
 
   function takeUsage(): UsageRow[] {
@@ -197,6 +209,12 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     mtu: state.fit.mtu,
   });
 
+  function statsOfPeer(peerId: string): TunnelPeerStats | undefined {
+    const state = states.get(peerId);
+    const totals = state && counted.get(state.number);
+    return state?.config && statsOf(factsOf(state, totals), totals, clock.monotonic());
+  }
+
   /** Answers when time alone makes the next one necessary. */
   function tick(): number {
     addon.tunnelBell(slot, 1);
@@ -211,6 +229,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const visited = deadlines.take(now).flatMap((peerId) => states.get(peerId) ?? []);
     for (const state of visited) {
       const { peerId } = state;
+      changes.note(peerId);
       if (look(state, counted.get(state.number), now, unknownCame)) dirty = true;
       if (!wantedPeers.has(peerId) && state.keyring.empty) {
         wipeKeys(state);
@@ -351,6 +370,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     );
     for (const state of leaving) {
       state.config = undefined;
+      changes.note(state.peerId);
       for (const { number } of state.totals?.paths ?? [])
         addon.tunnelAttach(slot, state.number, number, -1, 0);
       state.paths.clear();
@@ -365,9 +385,12 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     const now = clock.monotonic();
     for (const peer of next.peers) {
       const state = stateOf(peer.peerId);
-      if (present !== undefined)
-        await hold(state, peer, present).catch((error: Error) => faults.set(peer.peerId, error.message));
+      if (present !== undefined || state.device === undefined)
+        await hold(state, peer, present ?? new Map()).catch((error: Error) =>
+          faults.set(peer.peerId, error.message),
+        );
       state.config = peer;
+      changes.note(peer.peerId);
       behind = true;
       state.paths.configure(peer);
       look(state, counted.get(state.number), now, false);
@@ -421,7 +444,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
         config && policy ? { ...config, policy } : [],
       ),
     }),
-    review(exits) {
+    review(given) {
+      exits = given;
       for (const state of states.values()) state.role = exits.has(state.peerId) ? 'exit' : 'other';
     },
     noteTraffic(peerId) {
@@ -471,19 +495,15 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       return held;
     },
 
+    port: options.port,
+    statsOf: statsOfPeer,
+    followChanges: changes.follow,
     stats() {
-      // The port stays open without a peer, and what comes in there still tells whether it can be reached.
-      if (life === 'running' && slot >= 0) read();
-      const now = clock.monotonic();
+      readIfOpen();
       return {
         port: options.port,
         refused,
-        peers: [...states.values()]
-          .filter((state) => state.config !== undefined)
-          .map((state) => {
-            const totals = counted.get(state.number);
-            return statsOf(factsOf(state, totals), totals, now);
-          }),
+        peers: [...states.keys()].flatMap((id) => statsOfPeer(id) ?? []),
       };
     },
   };

@@ -10,6 +10,7 @@ import type {
 import type { Carriage, TransportSetting } from '../kcp/carriage.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
+import type { ChangedPeers } from '../peer-changes.ts';
 
 /**
  * The TCP engine as the rest of Arctic sees it. What crosses this boundary is configuration in and counters out; bytes never do.
@@ -433,6 +434,10 @@ export interface TproxyEngine {
   /** Resets these flows in whichever state they are. Those of a parcel count only after `adopt`. */
   resetFlows(flows: FlowsToReset): void;
   stats(): TproxyStats;
+  /** For polls. It lacks the notices of the services, and those that the relay does not run. Later calls update its records in place. */
+  counters(): TproxyStats;
+  /** A peer changes with its counters, those of its services, its transport, and the configuration. */
+  followChanges(): ChangedPeers;
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
   /** The connections that each access rule has denied since the last call. */

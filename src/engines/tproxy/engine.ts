@@ -14,6 +14,7 @@ import { carriageOf } from '../kcp/carriage.ts';
 import { createSelection, trafficTo } from '../kcp/selection.ts';
 import type { KcpStats } from '../kcp/stats.ts';
 import { oncePerTick } from '../once-per-tick.ts';
+import { createPeerChanges } from '../peer-changes.ts';
 import {
   BACKLOG,
   type BoundListener,
@@ -46,13 +47,13 @@ import {
 } from './native-commands.ts';
 import { logEvent, type RelayEvent } from './native-events.ts';
 import { createFlowViews } from './native-flows.ts';
-import { exitsOf } from './outages.ts';
+import { createNativeStats, type NativeStats, type RelayReading } from './native-stats.ts';
 import { ownVerdict } from './own-verdict.ts';
-import type { PathSeen } from './path-kind.ts';
 import { createPathKinds } from './path-kinds.ts';
-import { endsOfKey, jointLine, type RelayStats, statsByPeer } from './path-stats.ts';
+import { endsOfKey, jointLine, statsByPeer } from './path-stats.ts';
 import { createWarnSeldom } from './rate-limited-log.ts';
 import { completeOptions, type RelayOptions } from './relay-options.ts';
+import { indexOf } from './service-index.ts';
 import { createServiceNotices } from './service-notices.ts';
 
 export interface TproxyEngineOptions extends RelayOptions {
@@ -83,11 +84,6 @@ const DRAIN_POLL = 20;
 
 const fromHex = (sessionId: string): Buffer => Buffer.from(sessionId, 'hex');
 
-const pathsOf = (carriers: TproxyStats['carriers']): (readonly [string, PathSeen])[] =>
-  Object.entries(carriers).flatMap(([peerId, { path }]) =>
-    path === undefined ? [] : [[peerId, path] as const],
-  );
-
 /** The relay knows no names, so a peer is left out until its name resolves. */
 const resolvedPeers = ({ peers }: TproxyConfig) => peers.filter(({ host }) => isIP(host) !== 0);
 
@@ -109,7 +105,6 @@ export function createTproxyEngine(
   let config: TproxyConfig = EMPTY;
   /** The exits whose rules the relay has. */
   let ruled: readonly RulesOfExit[] = config.exits;
-  let entries = new Map<string, TproxyConfig['entries'][number]>();
   const dialedClients = createDialedClients(deps);
   let denials = new Map<number, number>();
   let slot: number | undefined;
@@ -123,29 +118,41 @@ export function createTproxyEngine(
   let receiveTestFlow = ({ fd }: TestFlow): void => void addon.close(fd);
   let receiveProved = (_address: string): void => {};
   let links: LinkListeners = { tunnelLink: ({ fd }) => void addon.close(fd), switched() {} };
+  let takeReading = createNativeStats(clock);
+  let recent: readonly string[] = [];
   const byPath = oncePerTick(readStats);
+  const changes = createPeerChanges(() => indexOf(config).peers, byPath);
+  /** By the key of a path. */
+  const linkChanges = createPeerChanges(() => [], byPath);
+  const changedLinks = linkChanges.follow();
   const counters = oncePerTick((): TproxyStats & { readonly flows?: number } =>
     statsByPeer(byPath(), config),
   );
   const selection = createSelection({
     clock,
-    peers: () => config.entries.filter(({ transport }) => transport === 'auto').flatMap(exitsOf),
+    isWanted: (peerId) => indexOf(config).choosing.has(peerId),
+    changedPeers: changes.follow(),
     evidence: (peerId) => ({
       path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
       ...jointLine(counters(), peerId),
-      traffic: trafficTo(peerId, config.entries, counters()),
+      traffic: trafficTo(peerId, indexOf(config).entriesTo.get(peerId) ?? [], counters()),
     }),
     changed(choices) {
-      for (const [peer, { transport, reason }] of choices)
+      for (const [peer, { transport, reason }] of choices) {
         logger.info({ peer, transport, reason }, 'the transport to a peer changed');
+        changes.note(peer);
+      }
       sendConfig(config);
     },
   });
   const pathKinds = createPathKinds({
     clock,
     // The relay counts for every peer it ever met; one without a session has been removed.
-    paths: () =>
-      pathsOf(byPath().carriers).filter(([key]) => keys.current(endsOfKey(key).peerId) !== undefined),
+    changedPaths: () =>
+      [...changedLinks()].map((key) => {
+        const hasSession = keys.current(endsOfKey(key).peerId) !== undefined;
+        return [key, hasSession ? byPath().carriers[key]?.path : undefined];
+      }),
     changed(key, { kind, reason }) {
       logger.debug({ peer: key, path: kind, reason }, 'congestion control follows the path');
       command({ kind: 'setPath', ...endsOfKey(key), short: kind === 'short' });
@@ -153,7 +160,7 @@ export function createTproxyEngine(
   });
   const failures = createFailures({ clock, services: () => counters().services });
   const notices = createServiceNotices(clock, failures.lostDials, (peer, service) =>
-    config.exits.some(({ peerId, serviceId }) => peerId === peer && serviceId === service),
+    (indexOf(config).exitsFrom.get(peer) ?? []).some(({ serviceId }) => serviceId === service),
   );
   /** Peers the relay has had a session of; it asks for the first of each. */
   const known = new Set<string>();
@@ -162,9 +169,17 @@ export function createTproxyEngine(
     if (slot !== undefined) systemCall('relayCommand', relay.relayCommand(slot, given));
   }
 
-  /** `flows` includes the conversations of KCP. Stopping loses nothing when it is 0. */
-  function readStats(): RelayStats & { readonly flows?: number } {
-    return slot === undefined ? NO_STATS : JSON.parse(relay.relayStats(slot));
+  function readStats(): NativeStats {
+    if (slot === undefined) return NO_STATS;
+    const reading: RelayReading = JSON.parse(relay.relayStats(slot));
+    const { services, carriers, kcp, lines, activity } = reading;
+    const flipped = new Set(recent).symmetricDifference(new Set(reading.recent));
+    recent = reading.recent ?? [];
+    for (const key of [carriers, kcp, lines, activity].flatMap(Object.keys).concat([...flipped]))
+      changes.note(endsOfKey(key).peerId);
+    Object.keys(carriers).forEach(linkChanges.note);
+    for (const id of Object.keys(services)) indexOf(config).peersOf.get(id)?.forEach(changes.note);
+    return takeReading(reading);
   }
 
   const takeUsage = (): UsageRow[] =>
@@ -336,6 +351,7 @@ export function createTproxyEngine(
       }
       command({ kind: 'limits', ...chosen, aegis: true, ...options.sockets });
       ruled = [];
+      takeReading = createNativeStats(clock);
       sendAccess(config);
       sendRules(config);
       sendConfig(config);
@@ -387,9 +403,10 @@ export function createTproxyEngine(
       sendRules(wanted);
       const onlyRoutes = differsOnlyInRoutes(config, wanted);
       if (!onlyRoutes) sendConfig(wanted);
+      const before = config;
       config = wanted;
-      entries = new Map(wanted.entries.map((one) => [one.serviceId, one]));
       if (onlyRoutes) return;
+      for (const peerId of indexOf(wanted).peers.union(indexOf(before).peers)) changes.note(peerId);
       selection.review();
     },
     configured: () => config,
@@ -410,11 +427,13 @@ export function createTproxyEngine(
     },
     throttle: selection.throttle,
     carriage(serviceId, exit) {
-      const service = entries.get(serviceId);
+      const service = indexOf(config).entries.get(serviceId);
       if (service === undefined) return undefined;
       const peerId = exit ?? service.peerId;
       return carriageOf(service.transport, pathTo(peerId), selection.of(peerId));
     },
+    counters,
+    followChanges: changes.follow,
     stats(): TproxyStats {
       const { flows: _, ...stats } = counters();
       // A configured service has counters, also when nothing has happened yet.
@@ -435,7 +454,7 @@ export function createTproxyEngine(
     forgetFailedDials: failures.forgetDials,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),
     openTestFlow(serviceId) {
-      const service = entries.get(serviceId);
+      const service = indexOf(config).entries.get(serviceId);
       if (service === undefined || slot === undefined) return undefined;
       const fd = systemCall('socketpair', relay.relayOpenTestFlow(slot, service.mark));
       return { fd, peerId: service.peerId, serviceId };

@@ -1,18 +1,21 @@
 /** Tells which exits cannot take new connections. The relay finds that a path is down; a path that flaps is trusted later each time. */
 
 import type { Clock } from '../../vocabulary/clock.ts';
-import type { TproxyEngine, TproxyService } from './contract.ts';
+import type { TproxyEngine } from './contract.ts';
+import { exitsOf, indexOf } from './service-index.ts';
 
 export interface OutagesDependencies {
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly engine: Pick<TproxyEngine, 'configured' | 'stats' | 'carriage'>;
+  readonly engine: Pick<TproxyEngine, 'configured' | 'counters' | 'carriage' | 'followChanges'>;
   /** Why there is no session with the peer, without which no link is dialed; undefined while there is one. */
   readonly sessionFault: (peerId: string) => string | undefined;
 }
 
 export interface Outages {
-  /** Call once a second. For each service that enters here, the fault of each exit; null if it can take connections. */
-  review(): ReadonlyMap<string, Readonly<Record<string, string | null>>>;
+  /** Call once a second. Gives the peers about which any answer may have changed. */
+  review(): ReadonlySet<string>;
+  /** The fault of each exit; null if it can take connections. Undefined unless the service enters here. */
+  faultsOf(serviceId: string): Readonly<Record<string, string | null>> | undefined;
   /** As of the last review the peer takes connections, although it may not be trusted yet. */
   answers(peerId: string): boolean;
   /** The peer has neither taken a link nor failed yet. */
@@ -33,12 +36,14 @@ interface Standing {
   backAt: number;
 }
 
-export const exitsOf = ({ peerId, standbyPeerIds = [] }: TproxyService) => [peerId, ...standbyPeerIds];
-
 export function createOutages({ clock, engine, sessionFault }: OutagesDependencies): Outages {
   const peers = new Map<string, Standing>();
 
-  function judge(peerId: string, phase: string | undefined): boolean {
+  const changedPeers = engine.followChanges();
+  /** The peers that answer again, and that time alone will make trusted. */
+  const returning = new Set<string>();
+
+  function judge(peerId: string, phase: string | undefined): void {
     const now = clock.monotonic();
     const peer = peers.get(peerId) ?? {
       answersSince: undefined,
@@ -58,38 +63,32 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
       peer.isOut = false;
       peer.backAt = now;
     }
-    return peer.isOut;
+    if (peer.isOut && peer.answersSince !== undefined) returning.add(peerId);
+  }
+
+  function faultOf(serviceId: string, exit: string): string | null {
+    // A service over KCP does not need the TCP links.
+    if (!peers.get(exit)?.isOut || engine.carriage(serviceId, exit)?.transport === 'kcp') return null;
+    const at = indexOf(engine.configured()).addresses.get(exit);
+    const silence = engine.counters().carriers[exit]?.calledBack ? ', and the exit no longer calls back' : '';
+    return sessionFault(exit) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;
   }
 
   return {
     answers: (peerId) => peers.get(peerId)?.answersSince !== undefined,
     isUntried: (peerId) => !peers.get(peerId)?.isOut && peers.get(peerId)?.answersSince === undefined,
     review() {
-      const { entries, peers: configured } = engine.configured();
-      const known = new Map(configured.map((peer) => [peer.peerId, peer]));
-      const { carriers } = engine.stats();
-      const served = new Set(entries.flatMap(exitsOf));
-      for (const peerId of peers.keys()) if (!served.has(peerId)) peers.delete(peerId);
-      const reasons = new Map<string, string>();
-      for (const peerId of served) {
-        if (!judge(peerId, carriers[peerId]?.phase)) continue;
-        const at = known.get(peerId);
-        const silence = carriers[peerId]?.calledBack ? ', and the exit no longer calls back' : '';
-        const reason =
-          sessionFault(peerId) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;
-        reasons.set(peerId, reason);
-      }
-      // A service over KCP does not need the TCP links.
-      const faultOf = ({ serviceId }: TproxyService, exit: string): string | null => {
-        const reason = reasons.get(exit) ?? null;
-        return reason === null || engine.carriage(serviceId, exit)?.transport === 'kcp' ? null : reason;
-      };
-      return new Map(
-        entries.map((one) => [
-          one.serviceId,
-          Object.fromEntries(exitsOf(one).map((exit) => [exit, faultOf(one, exit)])),
-        ]),
-      );
+      const due = changedPeers().union(returning);
+      returning.clear();
+      const [{ entriesTo }, { carriers }] = [indexOf(engine.configured()), engine.counters()];
+      for (const peerId of due)
+        if (entriesTo.has(peerId)) judge(peerId, carriers[peerId]?.phase);
+        else peers.delete(peerId);
+      return due;
+    },
+    faultsOf(serviceId) {
+      const service = indexOf(engine.configured()).entries.get(serviceId);
+      return service && Object.fromEntries(exitsOf(service).map((exit) => [exit, faultOf(serviceId, exit)]));
     },
   };
 }

@@ -6,8 +6,8 @@ import { judgePath, LEAST_SENT, type PathSeen, type PathVerdict } from './path-k
 
 export interface PathKindsDependencies {
   readonly clock: Pick<Clock, 'monotonic' | 'after'>;
-  /** Counters since the relay started, of each peer that still is one; what was judged of any other is dropped. */
-  readonly paths: () => Iterable<readonly [peerId: string, path: PathSeen]>;
+  /** The counters that have changed since the last call. They are undefined for a peer that is gone, whose verdict is dropped. */
+  readonly changedPaths: () => Iterable<readonly [peerId: string, path: PathSeen | undefined]>;
   /** Called after the kind has become another one. */
   readonly changed: (peerId: string, verdict: PathVerdict) => void;
 }
@@ -15,24 +15,24 @@ export interface PathKindsDependencies {
 export interface PathKinds {
   start(): void;
   stop(): void;
-  /** Looks at every path now. */
+  /** Looks now. */
   review(): void;
 }
 
 /** Milliseconds between looks; the relay asks for one at once when a short path has become long. */
 const LOOK_EVERY = 3_000;
 
-export function createPathKinds({ clock, paths, changed }: PathKindsDependencies): PathKinds {
+export function createPathKinds({ clock, changedPaths, changed }: PathKindsDependencies): PathKinds {
   const verdicts = new Map<string, PathVerdict>();
   const before = new Map<string, PathSeen>();
 
   function review(): void {
     const now = clock.monotonic();
-    const present = new Map(paths());
-    for (const kept of [verdicts, before]) {
-      for (const peerId of kept.keys()) if (!present.has(peerId)) kept.delete(peerId);
-    }
-    for (const [peerId, path] of present) {
+    for (const [peerId, path] of changedPaths()) {
+      if (path === undefined) {
+        for (const kept of [verdicts, before]) kept.delete(peerId);
+        continue;
+      }
       const from = before.get(peerId);
       const since = {
         leastRttMs: path.leastRttMs,

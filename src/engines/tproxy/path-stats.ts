@@ -3,6 +3,7 @@ import { type PathEvidence, type PathReport, type Phase, pathKey } from '../cont
 import type { KcpStats } from '../kcp/stats.ts';
 import type { Line } from '../line/contract.ts';
 import type { TproxyConfig, TproxyStats } from './contract.ts';
+import { indexOf } from './service-index.ts';
 
 type Carrier = TproxyStats['carriers'][string];
 
@@ -57,6 +58,10 @@ const KCP_COUNTS = [
 const freshBits = (line: Line | undefined, way: keyof Line): number =>
   line?.[way]?.fresh ? line[way].rateBits : 0;
 
+const grouped = new WeakMap<TproxyStats['paths'], ReadonlyMap<string, TproxyStats['paths']>>();
+const reportsTo = (paths: TproxyStats['paths'], peerId: string): TproxyStats['paths'] =>
+  grouped.getOrInsertComputed(paths, () => Map.groupBy(paths, (one) => one.peerId)).get(peerId) ?? [];
+
 export function statsByPeer(
   { activity = {}, recent = [], ...relay }: RelayStats,
   config: TproxyConfig,
@@ -67,8 +72,9 @@ export function statsByPeer(
     Record<string, KcpStats>,
     Record<string, Line>,
   ];
+  const whole = { ...relay, activity, recent };
   const paths = config.peers.flatMap(({ peerId, paths = [] }) =>
-    paths.flatMap(({ number }) => reportsOn(peerId, number, { ...relay, activity, recent }, config)),
+    paths.flatMap(({ number }) => reportsOn(peerId, number, whole, config)),
   );
   const lately = new Set(recent);
   const keysOf = new Map<string, string[]>();
@@ -77,7 +83,7 @@ export function statsByPeer(
     keysOf.set(peerId, [...(keysOf.get(peerId) ?? []), key]);
   }
   for (const [peerId, known] of keysOf) {
-    const reports = paths.filter((one) => one.peerId === peerId);
+    const reports = reportsTo(paths, peerId);
     const declared = reports.length === 0 ? [peerId] : reports.map((one) => pathKey(peerId, one.number));
     // The relay also uses a path that is not declared here, while the exit calls back on it.
     const current = [...new Set([...declared, ...known.filter((key) => relay.carriers[key]?.calledBack)])];
@@ -128,7 +134,7 @@ function reportsOn(peerId: string, number: number, relay: Required<RelayStats>, 
   if (activity === undefined || links === undefined) return [];
   const { remoteIp, kcp } = activity;
   const path = { peerId, number, line: relay.lines[key] ?? {}, ...(remoteIp && { remoteIp }) };
-  const enters = config.entries.some((one) => one.peerId === peerId || one.standbyPeerIds?.includes(peerId));
+  const enters = indexOf(config).entriesTo.has(peerId);
   const tcp = enters ? activity.dialedTcp : activity.servedTcp;
   const reports: TproxyStats['paths'][number][] = [
     {
@@ -150,7 +156,7 @@ function reportsOn(peerId: string, number: number, relay: Required<RelayStats>, 
 
 /** The peer's line with the rates of all paths that carry, and the number of those that KCP can use. */
 export function jointLine({ lines, paths }: TproxyStats, peerId: string): { line: Line; lanes: number } {
-  const lanes = paths.filter((one) => one.peerId === peerId && one.transport === 'kcp' && one.carries);
+  const lanes = reportsTo(paths, peerId).filter((one) => one.transport === 'kcp' && one.carries);
   const line = { ...lines[peerId] };
   for (const way of ['in', 'out'] as const) {
     const sum = lanes.reduce((total, one) => total + freshBits(one.line, way), 0);

@@ -35,6 +35,9 @@ type Growth = ReturnType<typeof createGrowth>;
 /** After a failure. Each commit wakes the other programs that watch nftables. */
 const RETRY_MS = 30_000;
 
+/** While no place changes, former addresses are looked at only so often. */
+const AGING_MS = 60_000;
+
 /** Never a replacement of the table, which would lose its counts. */
 function changesOf(before: NftTable, after: NftTable): NftChange[] {
   const lacking = (set: NftSet | undefined, other: NftSet | undefined) => {
@@ -67,6 +70,7 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
   /** The generation of nftables at the last comparison. */
   let checkedAt: number | undefined;
   let owners: Owners = new Map();
+  let followed = { sources: [] as readonly unknown[], at: 0 };
   /** By interface: read, and not yet taken. */
   let onDevices = new Map<string, Bytes>();
   /** Packets have passed uncounted since the last reading. */
@@ -107,9 +111,14 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
     if (last !== undefined || (failure !== undefined && now - failure.at < RETRY_MS)) return;
     // Before the first peer, whose links carry megabytes as soon as it has joined.
     owned ??= options.firewallOwner && (await kernel.features()).nftOwner;
-    owners = ownersOf(deps.places(), owners, now);
+    const [places, devices] = [deps.places(), deps.devices()];
+    const sources = [...places, ...devices];
+    const isSame =
+      followed.sources.length === sources.length && sources.every((one, at) => one === followed.sources[at]);
+    if (table !== undefined && isSame && now - followed.at < AGING_MS) return;
+    followed = { sources, at: now };
+    owners = ownersOf(places, owners, now);
     const peers = [...owners.values()].map(({ address, ports }) => ({ address, ports }));
-    const devices = deps.devices();
     // Each reading comes here, and compiling the table would be a tenth of an idle agent's work.
     const inputs = JSON.stringify([peers, devices]);
     if (table?.inputs === inputs) return;

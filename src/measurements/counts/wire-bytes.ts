@@ -19,24 +19,34 @@ export function wireBytes(key: string, packets: number, bytes: number, mtu: () =
   return bytes + Math.round(Math.max(0, onWire - packets) * header);
 }
 
+interface Taken extends Pick<NftTally, 'packets' | 'bytes'> {
+  readonly address: string;
+  readonly isSent: boolean;
+  readonly endsAt: number;
+}
+
 /** Answers the growth by address, from the tallies of each set. That of an address for which `isKnown` is false is kept for later. */
 export function createGrowth(mtuTo: (address: string) => number) {
-  const taken = new Map<string, { packets: number; bytes: number; endsAt: number }>();
+  /** By set and key. */
+  const taken: Map<string, Taken>[] = [];
   return (sets: readonly (readonly NftTally[])[], isKnown: (address: string) => boolean, now: number) => {
     const grown = new Map<string, Bytes>();
-    for (const [set, tallies] of sets.entries())
+    for (const [set, tallies] of sets.entries()) {
+      const ofSet = taken[set] ?? new Map<string, Taken>();
+      taken[set] = ofSet;
       for (const { key, packets, bytes, idleMs } of tallies) {
-        const { address, isSent } = readCountKey(key);
+        const last = ofSet.get(key);
+        const { address, isSent } = last ?? readCountKey(key);
         if (!isKnown(address)) continue;
-        const last = taken.get(`${set} ${key}`);
-        taken.set(`${set} ${key}`, { packets, bytes, endsAt: now - idleMs + COUNT_IDLE_MS });
+        ofSet.set(key, { address, isSent, packets, bytes, endsAt: now - idleMs + COUNT_IDLE_MS });
         const from = last && last.packets <= packets && last.bytes <= bytes ? last : { packets: 0, bytes: 0 };
         if (packets === from.packets) continue;
         const more = wireBytes(key, packets - from.packets, bytes - from.bytes, () => mtuTo(address));
         addBytes(grown, address, { sent: isSent ? more : 0, received: isSent ? 0 : more });
       }
-    // A reading may miss a count, so only time tells that one has ended.
-    for (const [key, { endsAt }] of taken) if (endsAt < now) taken.delete(key);
+      // A reading may miss a count, so only time tells that one has ended.
+      for (const [key, { endsAt }] of ofSet) if (endsAt < now) ofSet.delete(key);
+    }
     return grown;
   };
 }

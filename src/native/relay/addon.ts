@@ -19,7 +19,7 @@ export interface RelayAddon {
   relayCommand(slot: number, command: object): number;
   /** The `RelayEvent`s since the last call, as a JSON array. The caller owns the descriptors in them. */
   relayEvents(slot: number): string;
-  /** All counters, as JSON. */
+  /** The counters that have changed since the last call, as a `RelayReading` in JSON. */
   relayStats(slot: number): string;
   /** The payload since the last call, as `UsageRow[]` of src/engines/contract.ts. */
   relayTakeUsage(slot: number): string;

@@ -25,7 +25,7 @@ Trials& Relay::trials() { return shared_->trials; }
 
 Counters& Relay::counters() { return shared_->counters; }
 
-Json Relay::Stats() { return counters().Stats(MonotonicUs()); }
+Json Relay::Stats() { return counters().Stats(MonotonicUs(), &told_); }
 
 Events& Relay::events() { return shared_->events; }
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "config/changes.h"
 #include "config/directory.h"
 #include "config/events.h"
 
@@ -46,6 +47,7 @@ class Relay {
   Json ClientOf(int fd, const sockaddr_storage& destination);
   Counters& counters();
   Trials& trials();
+  // The counters that have changed since the last call.
   Json Stats();
   Events& events();
 
@@ -57,6 +59,7 @@ class Relay {
   std::vector<pthread_t> threads_;
   ServiceTable entries_, exits_;
   uint32_t own_mark_ = 0;
+  ToldStats told_;
   // The threads take turns at the links of the API's port.
   size_t api_links_ = 0;
   std::vector<std::weak_ptr<Descriptor>> carrier_listeners_;

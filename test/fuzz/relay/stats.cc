@@ -1,6 +1,7 @@
 // Prints counters with distinct values, and an event with awkward text, as the relay hands them to TypeScript.
 #include <stdio.h>
 
+#include "../../../src/native/relay/config/changes.h"
 #include "../../../src/native/relay/config/counters.h"
 #include "../../../src/native/relay/config/events.h"
 
@@ -35,5 +36,10 @@ int main() {
   Events events(1);
   events.Emit("idle", {{"peer", "a\"b\\c\n"}, {"reason", NAN}});
   events.Emit("path");
-  printf("[%s,%s,%s]", all.Stats(2'000'000).text().c_str(), all.Stats(201'000'000).text().c_str(), events.Drain().text().c_str());
+  ToldStats told;
+  const Json first = all.Stats(2'000'000, &told), same = all.Stats(3'000'000, &told);
+  peer.dialed += 1;
+  all.ForgetService("svc", "exit");
+  const Json later = all.Stats(201'000'000, &told);
+  printf("[%s,%s,%s,%s]", first.text().c_str(), same.text().c_str(), later.text().c_str(), events.Drain().text().c_str());
 }

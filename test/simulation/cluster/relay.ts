@@ -10,7 +10,8 @@ import {
   type TproxyStats,
 } from '../../../src/engines/tproxy/contract.ts';
 import type { TproxyEngineDependencies, TproxyEngineOptions } from '../../../src/engines/tproxy/engine.ts';
-import { exitsOf } from '../../../src/engines/tproxy/outages.ts';
+import { exitsOf, indexOf } from '../../../src/engines/tproxy/service-index.ts';
+import { followStates } from '../changed-peers.ts';
 import type { Host } from './contract.ts';
 import { ONE_WAY_MS } from './network.ts';
 import { followPeers, Judge, PeerPaths } from './paths.ts';
@@ -44,6 +45,7 @@ export function createRelay(
   const totals = new Map<string, { bytes: number; broken: number }>();
   const failures: (Omit<Failures, 'firstAgoMs' | 'lastAgoMs'> & { at: number })[] = [];
   let config: TproxyConfig = { entries: [], exits: [], peers: [] };
+  let configurations = 0;
   let isRunning = false;
   let switched = () => {};
   let onApiPort = '';
@@ -109,6 +111,14 @@ export function createRelay(
     };
   }
 
+  function stateOf(peerId: string) {
+    const [{ carriers, kcp, services }, { entriesTo, exitsFrom }] = [engine.stats(), indexOf(config)];
+    const { heardAgo, ...links } = carriers[peerId] ?? {};
+    const own = [entriesTo, exitsFrom].flatMap((all) => all.get(peerId) ?? []);
+    const counted = own.map(({ serviceId }) => services[serviceId]);
+    return [configurations, links, heardAgo == null || world.time.now - heardAgo, kcp[peerId], counted];
+  }
+
   function end(): void {
     world.traffic.count();
     isRunning = false;
@@ -136,6 +146,7 @@ export function createRelay(
     },
     configure(wanted) {
       config = wanted;
+      configurations += 1;
       const listed = wanted.peers.map(({ peerId, host: ip, paths }) => ({ peerId, ip, paths }));
       // An exit takes the links of an entry whose address it does not know.
       const unlisted = wanted.exits.filter((exit) => !listed.some(({ peerId }) => peerId === exit.peerId));
@@ -150,6 +161,8 @@ export function createRelay(
       if (last?.at !== world.time.now) last = { at: world.time.now, stats: read() };
       return last.stats;
     },
+    counters: () => engine.stats(),
+    followChanges: followStates(() => indexOf(config).peers, stateOf),
     takeUsage() {
       world.traffic.count();
       return usage.take();

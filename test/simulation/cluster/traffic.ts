@@ -1,5 +1,5 @@
 /** The clients of the simulated cluster, and their record. Traffic flows evenly, so only the moments at which its way changes cost time. */
-import { exitsOf } from '../../../src/engines/tproxy/outages.ts';
+import { exitsOf } from '../../../src/engines/tproxy/service-index.ts';
 import type { Plane, Span, Witnessed, Workload } from '../../cluster/contract.ts';
 import type { Host, World } from './contract.ts';
 import { type Hop, type Trace, traceOf } from './trace.ts';

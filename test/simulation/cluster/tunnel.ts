@@ -7,6 +7,7 @@ import type {
 } from '../../../src/engines/iptun/contract.ts';
 import { isIntact, setUpDevice } from '../../../src/engines/iptun/device.ts';
 import type { TunnelDeps, TunnelOptions } from '../../../src/engines/iptun/engine.ts';
+import { followStates } from '../changed-peers.ts';
 import type { Host } from './contract.ts';
 import { followPeers, Judge, PeerPaths } from './paths.ts';
 import { notSimulated } from './relay.ts';
@@ -112,6 +113,18 @@ export function createTunnel(
       switched = links.switched;
     },
     isOverLink: (peerId) => peers.get(peerId)?.isOnFallback === true && peers.get(peerId).phase === 'up',
+    port: options.port,
+    statsOf(peerId) {
+      const peer = config.peers.find((one) => one.peerId === peerId);
+      return peer && statsOf(peer);
+    },
+    followChanges: followStates(
+      () => engine.stats().peers.map(({ peerId }) => peerId),
+      (peerId) => {
+        const { phase, heardAgoMs, sent } = engine.statsOf(peerId);
+        return [phase, heardAgoMs === null || world.time.now - heardAgoMs, sent];
+      },
+    ),
     stats() {
       world.traffic.count();
       return {

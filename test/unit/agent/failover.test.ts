@@ -9,6 +9,7 @@ import { observed } from '../../../src/desired-state/observed.ts';
 import { marksOfServices } from '../../../src/rules/tunnel/desired.ts';
 import { recurring } from '../../../src/scheduling/recurring.ts';
 import type { PeerId, ServiceId } from '../../../src/vocabulary/brand.ts';
+import { followStates } from '../../simulation/changed-peers.ts';
 import { createSingle } from '../../simulation/tunnel/single.ts';
 import { History, peer } from '../projections/history.ts';
 import { MemoryLog } from '../projections/memory-log.ts';
@@ -54,15 +55,21 @@ function createWorld() {
     phase: end.paths.phase,
   });
   const tcpFault = (exit: string) => (down.tcp.has(exit) ? 'TCP port 61000 cannot be reached' : null);
+  const exits = () => [paris, rome];
+  const tunnelTo = (exit: string) => tunnels.find(({ peerId }) => peerId === exit);
   const events: string[] = [];
+  const visits: string[] = [];
   const pending = new Set<string>();
   const { detours, inForce, start } = createFailover({
     clock,
     projections,
     outages: {
       answers: (exit) => down.answering.has(exit),
-      review: () =>
-        new Map([web, mail].map((id) => [id, { [paris]: tcpFault(paris), [rome]: tcpFault(rome) }])),
+      review: followStates(exits, (exit) => [tcpFault(exit), down.answering.has(exit)])(),
+      faultsOf(service) {
+        visits.push(service);
+        return { [paris]: tcpFault(paris), [rome]: tcpFault(rome) };
+      },
     },
     pathsTo: () => [],
     isPending: (plane) => pending.has(plane),
@@ -71,7 +78,12 @@ function createWorld() {
         for (const { peerId, end } of tunnels) end.role = exits.has(peerId) ? 'exit' : 'other';
       },
       onDoubt() {},
-      stats: () => ({ port: 51_840, peers: tunnels.map(statsOf) }) as never,
+      port: 51_840,
+      statsOf: (exit) => statsOf(tunnelTo(exit)) as never,
+      followChanges: followStates(exits, (exit) => [
+        tunnelTo(exit).end.paths.phase,
+        tunnelTo(exit).end.heardAt,
+      ]),
     },
     record: (recorded) => events.push(...recorded.map(({ type }) => type)),
   });
@@ -92,8 +104,34 @@ function createWorld() {
     tcp: desired.part('firewall').services.flatMap(({ rests, service_id }) => (rests ? [service_id] : [])),
     udp: desired.part('iptun').peers.flatMap(({ rests, peer_id }) => (rests ? [peer_id] : [])),
   });
-  return { clock, history, append, web, mail, down, line, events, desired, stateOf, bypassed, pending };
+  return {
+    clock,
+    history,
+    append,
+    web,
+    mail,
+    down,
+    line,
+    events,
+    desired,
+    stateOf,
+    bypassed,
+    pending,
+    visits,
+  };
 }
+
+t.test('a lasting outage costs no visit, and its end is still seen', async (t) => {
+  const { clock, web, down, bypassed, visits } = createWorld();
+  for (const plane of [down.tcp, down.udp]) plane.add(paris);
+  await clock.advance(60_000);
+  visits.length = 0;
+  await clock.advance(60_000);
+  t.strictSame([visits, bypassed()], [[], { tcp: [web], udp: [paris] }]);
+  for (const plane of [down.tcp, down.udp]) plane.clear();
+  await clock.advance(60_000);
+  t.strictSame(bypassed(), { tcp: [], udp: [] });
+});
 
 t.test('an unreachable exit is bypassed, its tunnel only once that is silent too', async (t) => {
   const { clock, web, mail, down, events, desired, stateOf, bypassed } = createWorld();

@@ -126,6 +126,8 @@ struct alignas(64) ThreadCounters {
 
 const char* NameOf(path::Phase phase);
 
+struct ToldStats;
+
 class Counters {
  public:
   Counters(size_t count, std::shared_ptr<line::Atlas> lines) : atlas(std::move(lines)), threads(count) {}
@@ -138,8 +140,8 @@ class Counters {
   void ForgetLine(const std::string& peer);
   void SetRemote(PathCounters* path, std::string address);
   void SetCongestionControl(const std::string& name);
-  // `RelayStats` of src/engines/tproxy/path-stats.ts.
-  Json Stats(int64_t now_us) const;
+  // `RelayReading` of src/engines/tproxy/native-stats.ts: the services and paths that differ from `told`, which it updates.
+  Json Stats(int64_t now_us, ToldStats* told) const;
   // The payload since the last call, as JSON.
   std::string TakeUsage();
 

@@ -102,6 +102,24 @@ t.test('a busy peer causes no look at the idle ones', async (t) => {
   t.ok(Math.min(...others) > 0 && Math.max(...others) <= 20, `${Math.max(...others)} about another`);
 });
 
+t.test('each reader learns of a busy peer, and of an idle one only at its probes', async (t) => {
+  const { engine, clock } = await startHub(t);
+  const [often, once] = [engine.followChanges(), engine.followChanges()];
+  t.same([often(), once()], [new Set(PEERS), new Set(PEERS)], 'at first all are new');
+  const named: string[] = [];
+  for (let second = 0; second < 30; second += 1) {
+    engine.noteTraffic('peer0');
+    await clock.advance(1_000);
+    named.push(...often());
+  }
+  const [busy, ...others] = PEERS.map((peerId) => named.filter((one) => one === peerId).length);
+  t.equal(busy, 30);
+  t.ok(Math.min(...others) > 0 && Math.max(...others) <= 10, `an idle peer in ${Math.max(...others)} looks`);
+  t.same([once().size, once().size], [PEERS.length, 0], 'one reader takes nothing from another');
+  await engine.configure({ peers: [] });
+  t.same([once().size, engine.statsOf('peer0')], [PEERS.length, undefined], 'a peer that goes is a change');
+});
+
 t.test('a new session encodes its peer alone, and the threads still get the keys of all', async (t) => {
   const { clock, work, sessions, listeners } = await startHub(t);
   const sendsUnder = (sessionId: string): boolean =>

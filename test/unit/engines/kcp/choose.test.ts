@@ -10,6 +10,7 @@ import {
 import { createSelection } from '../../../../src/engines/kcp/selection.ts';
 import { LOCAL_RTT_MS } from '../../../../src/engines/line/contract.ts';
 import fc from '../../../properties.ts';
+import { followStates } from '../../../simulation/changed-peers.ts';
 import { createVirtualClock } from '../tproxy/virtual-clock.ts';
 
 const path = fc.record({
@@ -104,7 +105,11 @@ t.test('a selection looks from time to time, and says only changes', async (t) =
   let peers = ['a', 'a'];
   const selection = createSelection({
     clock,
-    peers: () => peers,
+    isWanted: (peerId) => peers.includes(peerId),
+    changedPeers: followStates(
+      () => peers,
+      () => measured,
+    )(),
     evidence: () => ({ path: measured, line: {} }),
     changed: (choices) => said.push(...[...choices].map(([peer, { transport }]) => `${peer} ${transport}`)),
   });
@@ -125,7 +130,8 @@ t.test('many peers that change in one review cause one new configuration', async
   const sizes: number[] = [];
   createSelection({
     clock: createVirtualClock(),
-    peers: () => Array.from({ length: 500 }, (_, at) => `peer${at}`),
+    isWanted: () => true,
+    changedPeers: () => new Set(Array.from({ length: 500 }, (_, at) => `peer${at}`)),
     evidence: () => ({ path: up(0), line: {} }),
     changed: ({ size }) => sizes.push(size),
   }).review();

@@ -9,6 +9,7 @@ import {
   type TproxyStats,
 } from '../../../../src/engines/tproxy/contract.ts';
 import { createFlowViews } from '../../../../src/engines/tproxy/native-flows.ts';
+import { createNativeStats } from '../../../../src/engines/tproxy/native-stats.ts';
 import { statsByPeer } from '../../../../src/engines/tproxy/path-stats.ts';
 import { systemCall } from '../../../../src/native/addon.ts';
 import { loadRelayAddon } from '../../../../src/native/relay/addon.ts';
@@ -18,7 +19,7 @@ import { createBuilder } from '../../../fuzz/relay/build.ts';
 t.test('each counter arrives under its name, in its unit', { timeout: 300_000 }, async (t) => {
   const builder = createBuilder();
   t.teardown(() => builder.remove());
-  const [now, later, events] = JSON.parse(
+  const [now, same, later, events] = JSON.parse(
     execFileSync(builder.overAddon('stats', ['stats.cc']), { encoding: 'utf8' }),
   );
   const opened = [0, 17, ...OPEN_BOUNDS.slice(1).map(() => 0)];
@@ -43,7 +44,9 @@ t.test('each counter arrives under its name, in its unit', { timeout: 300_000 },
     ownLoss: 0.01,
     congestionLoss: 0.002,
   };
-  t.strictSame(statsByPeer(now, { entries: [], exits: [], peers: [] }), {
+  let elapsedMs = 0;
+  const take = createNativeStats({ monotonic: () => elapsedMs });
+  t.strictSame(statsByPeer(take(now), { entries: [], exits: [], peers: [] }), {
     ...NO_STATS,
     flows: 0,
     threads: [{ busyMs: 0, flows: 0 }],
@@ -89,7 +92,20 @@ t.test('each counter arrives under its name, in its unit', { timeout: 300_000 },
     lines: { p: { in: { ...line, full: true, shared: true, cpuBound: true, ageMs: 1_000, fresh: true } } },
   } satisfies TproxyStats & { flows: number });
   t.strictSame(
-    later.lines.p.in,
+    [same.services, same.carriers, same.kcp, same.lines],
+    [{}, {}, {}, {}],
+    'no entry is repeated',
+  );
+  elapsedMs = 1_000;
+  t.equal(take(same).lines.p.in.ageMs, 2_000, 'an age grows without a reading');
+  const { services, carriers, kcp, lines } = take(later);
+  t.strictSame(
+    [services, carriers.p.dialed, kcp.p.parity, later.kcp],
+    [{}, 4, 6, {}],
+    'changes replace entries',
+  );
+  t.strictSame(
+    lines.p.in,
     { ...line, full: false, shared: false, cpuBound: false, ageMs: 200_000, fresh: false },
     'an old report says nothing of the present',
   );

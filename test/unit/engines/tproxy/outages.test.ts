@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { TproxyEngine } from '../../../../src/engines/tproxy/contract.ts';
 import { createOutages } from '../../../../src/engines/tproxy/outages.ts';
+import { followStates } from '../../../simulation/changed-peers.ts';
 import { createVirtualClock } from './virtual-clock.ts';
 
 /** One peer with a service of each kind; the test says how its links fare. */
@@ -26,7 +27,11 @@ function world() {
         exits: [],
         peers: [{ peerId: 'peer', host: '192.0.2.2', port: 61_000 }],
       }),
-      stats: () => ({ carriers: { peer: { ...links } } }) as unknown as ReturnType<TproxyEngine['stats']>,
+      followChanges: followStates(
+        () => ['peer'],
+        () => [links, state],
+      ),
+      counters: () => ({ carriers: { peer: { ...links } } }) as unknown as ReturnType<TproxyEngine['stats']>,
       carriage: (id) => ({
         transport: id === 'over kcp' && state.kcp ? 'kcp' : 'tcp',
         reason: '',
@@ -35,10 +40,14 @@ function world() {
       }),
     },
   });
+  const faultsOf = (id: string) => {
+    outages.review();
+    return outages.faultsOf(id);
+  };
   /** Seconds until the service is (or is not) out of reach, looking every second. */
   const until = (out: boolean, id = 'over tcp'): number => {
     for (let second = 0; second < 2_000; second += 1) {
-      if ((outages.review().get(id)?.peer !== null) === out) return second;
+      if ((faultsOf(id)?.peer !== null) === out) return second;
       clock.advance(1_000);
     }
     return Number.POSITIVE_INFINITY;
@@ -52,20 +61,20 @@ function world() {
       clock.advance(1_000);
     }
   };
-  return { outages, links, state, until, up, pass };
+  return { outages, faultsOf, links, state, until, up, pass };
 }
 
 t.test('a peer is out of reach while its path is down', async (t) => {
-  const { outages, until, up, links, state, pass } = world();
+  const { faultsOf, until, up, links, state, pass } = world();
   links.phase = 'suspect';
   pass(60);
-  t.same([...outages.review().values()], [{ peer: null }, { peer: null }]);
+  t.same(['over tcp', 'over kcp'].map(faultsOf), [{ peer: null }, { peer: null }]);
   up(false);
-  t.equal(outages.review().get('over tcp')?.peer, 'TCP port 61000 of 192.0.2.2 cannot be reached');
+  t.equal(faultsOf('over tcp')?.peer, 'TCP port 61000 of 192.0.2.2 cannot be reached');
   state.session = false;
-  t.equal(outages.review().get('over tcp')?.peer, 'the peer announced that it stops');
+  t.equal(faultsOf('over tcp')?.peer, 'the peer announced that it stops');
   state.kcp = true;
-  t.equal(outages.review().get('over kcp')?.peer, null, 'carried by what has another kind of links');
+  t.equal(faultsOf('over kcp')?.peer, null, 'carried by what has another kind of links');
   up(true);
   t.equal(until(false), 5, 'it has to last before it is trusted');
 });

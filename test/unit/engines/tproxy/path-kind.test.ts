@@ -43,7 +43,7 @@ t.test('each peer is judged by what happened since the look before', async (t) =
   let path = seen(0.1);
   const kinds = createPathKinds({
     clock,
-    paths: () => [['peer', path]],
+    changedPaths: () => [['peer', path]],
     changed: (peerId, { kind }) => told.push(`${peerId} ${kind}`),
   });
   kinds.review();
@@ -59,14 +59,14 @@ t.test('each peer is judged by what happened since the look before', async (t) =
 t.test('nothing is kept of a peer that is gone', async (t) => {
   const told: string[] = [];
   const path = seen(0.1);
-  let paths: readonly (readonly [string, typeof path])[] = [['gone', path]];
+  let paths: readonly (readonly [string, typeof path | undefined])[] = [['gone', path]];
   const kinds = createPathKinds({
     clock: createVirtualClock(),
-    paths: () => paths,
+    changedPaths: () => paths,
     changed: (peerId, { kind }) => told.push(`${peerId} ${kind}`),
   });
   kinds.review();
-  paths = [];
+  paths = [['gone', undefined]];
   kinds.review();
   // Back after a restart of its counters: judged as one never seen.
   paths = [['gone', seen(0.1, 0, 1_000)]];
