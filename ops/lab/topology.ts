@@ -80,7 +80,9 @@ export function planTopology(
 ): TopologyPlan {
   const [entry, exit] = agents;
   if (entry === undefined || exit === undefined) throw new Error('a lab needs at least two agents');
-  if (agents.length > (sites ? 16 : 200)) throw new Error('a lab has addresses for 200 agents or 16 sites');
+  const maxSites = agents.some((agent) => uplinks(agent) > 1) ? 16 : 64;
+  if (agents.length > (sites ? maxSites : 200))
+    throw new Error('a lab has addresses for 200 agents or 64 sites, or 16 sites with several uplinks');
 
   const client = at(1, 2, 'eth0');
   const server = at(3, 2, 'eth0');
@@ -135,7 +137,8 @@ export function planTopology(
   const routes = [...routeVia(CLIENT_NETWORK, wanOf(0)), ...routeVia(SERVER_NETWORK, wanOf(1))];
   for (const agent of sites ? agents.slice(2) : []) {
     const index = agents.indexOf(agent);
-    const [name, network] = [lanHostOf(agents, agent), 3 + index];
+    // The lines have the networks from 20 on.
+    const [name, network] = [lanHostOf(agents, agent), (index < 16 ? 3 : 100) + index];
     const gateway = at(network, 1, 'lan0');
     lans.push([gateway]);
     ends.push({ name, forwards: false, interfaces: [at(network, 2, 'eth0')], routes: defaultVia(gateway) });

@@ -3,19 +3,20 @@ import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync } from 'nod
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import Database from 'better-sqlite3';
+import type { Log } from '../../../events/log/contract.ts';
 import { SYSTEM } from '../../../src/gossip/machine/core.ts';
 import { systemClock, systemRandom } from '../../../src/vocabulary/clock.ts';
 import { createIds, newCorrelationId } from '../../../src/vocabulary/ids.ts';
 import { closedBranch } from '../../../test/closed-branches.ts';
-import { createLab, type LabAgent, until } from '../../lab/lab.ts';
+import { createLab, type LabAgent, type LinkOptions, until } from '../../lab/lab.ts';
 import { openStoppedLog } from '../stopped-log.ts';
 import { LIMIT_MS, operatorOf } from './arctic.ts';
 
 const RECONCILERS = ['firewall', 'tproxy', 'iptun'];
 
-/** Of all threads, in the kernel too. The wait for a core does not count. */
-export const cpuSeconds = ({ process: { pid } }: LabAgent): number =>
-  readdirSync(`/proc/${pid}/task`).reduce(
+/** In the kernel too. The wait for a core does not count. */
+export const cpuSeconds = ({ process: { pid } }: LabAgent, threads: 'all' | 'main' = 'all'): number =>
+  (threads === 'main' ? [String(pid)] : readdirSync(`/proc/${pid}/task`)).reduce(
     (sum, thread) =>
       sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10) / 1e9,
     0,
@@ -29,11 +30,17 @@ export interface HubOptions {
   readonly standby: boolean;
   /** A directory for a CPU profile of each reading. */
   readonly profile: string | undefined;
+  /** The head office's line, if it is no plain wire. */
+  readonly line?: LinkOptions;
 }
 
-export async function openHub(branches: readonly string[], { standby, profile }: HubOptions) {
+export async function openHub(branches: readonly string[], { standby, profile, line }: HubOptions) {
   const measured = standby ? 'dr' : 'hq';
-  const lab = await createLab({ sites: true, agents: [...new Set(['hq', measured]), ...branches] });
+  const lab = await createLab({
+    sites: true,
+    agents: [...new Set(['hq', measured]), ...branches],
+    ...(line && { uplinks: { hq: [line] } }),
+  });
   const operator = operatorOf(lab);
   const meter = join(lab.host(measured).directory, 'meter');
   const metered = {
@@ -41,8 +48,8 @@ export async function openHub(branches: readonly string[], { standby, profile }:
     TURN_METER: meter,
     TURN_PROFILE: profile,
   };
-  const start = (host: string) =>
-    lab.startAgent(host, { env: profile !== undefined && host === measured ? metered : {} });
+  const start = (host: string, wait = true) =>
+    lab.startAgent(host, { wait, env: profile !== undefined && host === measured ? metered : {} });
   let hq = await start('hq');
   await operator.found(hq);
   /** The agent of the readings. */
@@ -82,12 +89,27 @@ export async function openHub(branches: readonly string[], { standby, profile }:
     throw new Error(`the hub has not applied the change:\n${hub.process.output().slice(-2_000)}`);
   }
 
+  /** Lets the work write to the log of the stopped hub, and starts the hub again. */
+  async function whileStopped<Result>(work: (log: Log) => Result): Promise<Awaited<Result>> {
+    for (const agent of new Set([hq, hub])) await agent.stop();
+    const log = openStoppedLog(hub);
+    const result = await work(log);
+    log.close();
+    hub = await start(measured);
+    return result;
+  }
+
   let closed = 0;
 
   return {
     lab,
     agent: () => hub,
     saveProfile,
+    whileStopped,
+    /** Starts the stopped hub, and does not wait for it. */
+    async start(): Promise<void> {
+      hub = await start(measured, false);
+    },
     /** Waits until the hub has recorded nothing for so long. A hub that never stops recording is measured as it is. */
     async settle(quietMs: number): Promise<void> {
       const deadline = Date.now() + 2 * LIMIT_MS;
@@ -103,17 +125,15 @@ export async function openHub(branches: readonly string[], { standby, profile }:
     join: async (name: string) => operator.join(hub, await start(name)),
     /** Adds branches that are switched off while the hub is stopped. Gives the CPU time of its start. */
     async grow(count: number, name: string): Promise<number> {
-      for (const agent of new Set([hq, hub])) await agent.stop();
-      const log = openStoppedLog(hub);
       const ids = createIds({ clock: systemClock, random: systemRandom });
-      for (const last = closed + count; closed < last; closed += 1)
-        log.append(closedBranch(closed, undefined, ids, systemRandom), {
-          actor: SYSTEM,
-          correlationId: newCorrelationId(ids),
-        });
-      const after = log.head;
-      log.close();
-      hub = await start(measured);
+      const after = await whileStopped((log) => {
+        for (const last = closed + count; closed < last; closed += 1)
+          log.append(closedBranch(closed, undefined, ids, systemRandom), {
+            actor: SYSTEM,
+            correlationId: newCorrelationId(ids),
+          });
+        return log.head;
+      });
       const used = await cpuWhenApplied(after);
       await saveProfile(name);
       hq = standby ? await start('hq') : hub;
