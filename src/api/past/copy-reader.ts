@@ -189,7 +189,8 @@ function readerOf(
     claims: () => changes.claims,
     forks: () => standingOf(changes.claims).forks,
     clockCorrection,
-    recordedAt: (position) => times[upTo(events, position) - 1],
+    // A damped event lies between two positions, and has its own time.
+    recordedAt: (position) => (Number.isInteger(position) ? times[upTo(events, position) - 1] : undefined),
     positionAt: (ms) => events[countWhile(earliest, (one) => one <= ms) - 1]?.position ?? (0 as Position),
     meta: { get: (key) => (key === RECORD_END && end !== null ? String(end) : undefined) },
     ...(end === null && RUNNING),
