@@ -150,14 +150,15 @@ export function isIsolated(
   when: Span,
   around: readonly Loss[],
 ): boolean {
-  const [all, lost] = [roster.membersAt(when), othersIn(around, member)];
-  const partners = roster
-    .plansAt(when)
-    .flatMap(({ entry, exits }) => (entry === member ? exits : exits.includes(member) ? entry : []))
-    .filter((one) => all.includes(one));
-  return (partners.length > 0 ? partners : all.filter((one) => one !== member)).every(
-    (one) => lost.has(one) || !(answered(member, when) || answered(one, when)),
-  );
+  const lost = othersIn(around, member);
+  const isLost = (one: string) => lost.has(one) || !(answered(member, when) || answered(one, when));
+  // A hub has hundreds of partners, and the first one nearly always decides.
+  let hasPartner = false;
+  for (const one of roster.partnersOf(member, when)) {
+    if (!isLost(one)) return false;
+    hasPartner = true;
+  }
+  return hasPartner || roster.membersAt(when).every((one) => one === member || isLost(one));
 }
 
 /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */

@@ -122,6 +122,20 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
     | undefined;
   const holders = { peer: holdersIn(members), service: holdersIn(services) };
 
+  let byEnd: Map<string, { readonly service: Thing }[]> | undefined;
+  function servicesAt() {
+    byEnd ??= Map.groupBy(
+      services.flatMap((service) =>
+        [...new Set(service.plans.flatMap(({ entry, exits }) => [entry, ...exits]))].map((end) => ({
+          end,
+          service,
+        })),
+      ),
+      ({ end }) => end,
+    );
+    return byEnd;
+  }
+
   function planOf(id: string | null, when: When): Plan | undefined {
     const all = plans.get(id ?? '');
     return all?.length === 1
@@ -183,6 +197,14 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       });
       last = { from: when.from, plans };
       return plans;
+    },
+    /** The members at the other ends of a member's services. One may come several times. */
+    *partnersOf(id: string, when: When): Generator<string> {
+      for (const { service } of servicesAt().get(id) ?? []) {
+        const { entry = '', exits = [] } = (holds(service, when) && planOf(service.id, when)) || {};
+        for (const one of entry === id ? exits : exits.includes(id) ? [entry] : [])
+          if (holds(things.get(one) ?? NEVER, when)) yield one;
+      }
     },
     membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),
     /** `slackMs`: the peer may also have left so much later. */
