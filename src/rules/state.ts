@@ -67,6 +67,8 @@ export const LOCAL_DELIVERY = { table: 4100, fwmark: MARK.service, fwmask: 0xffa
 
 /** Other programs rewrite connection marks, but no rule can clear a conntrack label. Operators number their labels from 0. */
 export const LABELS = {
+  /** A hub has sent it on unencrypted, because the service to its destination was bypassed. */
+  bypassed: [116, ['capture', 'tunnel'], ['capture']],
   /** A TCP connection that the tunnel carries in place of the relay. */
   tunneled: [117, ['capture', 'tunnel'], ['capture', 'guard', 'tunnel']],
   /** A hub has led it from one tunnel into another, and would otherwise hide its client. */

@@ -15,6 +15,8 @@ export interface Packet {
   readonly port: number;
   /** The name of an interface. */
   readonly arrival: string;
+  /** Of the socket that sends it. Such a packet has no arrival, and meets only postrouting. */
+  readonly mark?: number;
 }
 
 export type Passage = {
@@ -96,7 +98,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
   const registers = Buffer.alloc(80);
   const counted = new Map<string, Passage['counted'][number]>();
   const connection = { 3: word(0), 13: Buffer.alloc(16), 17: Buffer.alloc(2) };
-  let [mark, hasSocket, isTracked, isTaken] = [0, false, false, false];
+  let [mark, hasSocket, isTracked, isTaken] = [packet.mark ?? 0, false, false, false];
   let departure: Link | undefined;
 
   const at = (register: number) => registers.subarray(register < 8 ? register * 16 : (register - 4) * 4);
@@ -112,7 +114,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       case 'meta 3':
         return word(mark);
       case 'meta 4':
-        return word(arrival.index);
+        return word(arrival?.index ?? 0);
       case 'meta 5':
         return word(departure?.index ?? 0);
       case 'meta 6':
@@ -267,14 +269,16 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       });
 
   function follow() {
-    if (!passesHook('prerouting')) return undefined;
+    const isOwn = packet.mark !== undefined;
+    if (!isOwn && !passesHook('prerouting')) return undefined;
     const route = routeOf(state, { ...packet, mark });
     if (route?.type === 'local')
       return passesHook('input') && hasSocket ? ({ end: 'captured', mark } as const) : undefined;
     departure = state.links.find(({ index, up }) => up && index === route?.oif);
     // Linux forwards no packet that has been given to a socket.
     if (route?.type !== 'unicast' || departure === undefined || hasSocket) return undefined;
-    if (['forward', 'postrouting'].every(passesHook)) return { end: 'left', device: departure.name } as const;
+    if ([...(isOwn ? [] : ['forward']), 'postrouting'].every(passesHook))
+      return { end: 'left', device: departure.name } as const;
     return isTaken ? ({ end: 'captured', mark } as const) : undefined;
   }
 

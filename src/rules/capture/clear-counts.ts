@@ -28,6 +28,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import type { Outcome } from '../../vocabulary/deviation.ts';
+import { isDial } from '../guard/inner-networks.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { MIN_CLIENT_PORT } from '../shared/flow-keys.ts';
@@ -36,6 +37,7 @@ import {
   accept,
   fromAgent,
   fromAgentSocket,
+  ifResting,
   ifSigned,
   isEstablished,
   isOriginal,
@@ -57,6 +59,7 @@ import {
   HEADERS,
   ICMP,
   lookupsOf,
+  matchDestination,
   peekClass,
   type View,
 } from '../shared/select.ts';
@@ -137,12 +140,44 @@ const misledAnswer = (family: IpFamily): NftRule => {
   };
 };
 
-const sortChains: readonly NftChain[] = [
+/** Whether a service may be bypassed, and whether its TCP is now. */
+export type Bypass = 'never' | 'possible' | 'now';
+
+const DIALED = 'leaving_dial';
+
+/** A hub dials the server itself while the next service is bypassed (desired-state/hub.ts). The label outlasts that bypass. */
+const dialChain = (classes: readonly ClassHead[]): NftChain => ({
+  name: DIALED,
+  rules: lookupsOf(classes).flatMap((one) => [
+    ...[...(one.of.kept ?? []), ...(one.of.home ?? [])].map((cidr) => ({
+      comment: `covers this site, ${describeClass(one)}`,
+      expressions: [...matchDestination(cidr, 'packet'), ...peekClass(one, 'packet'), verdict('return')],
+    })),
+    ifResting(describeClass(one), peekClass(one, 'packet'), ...setCtLabel(LABEL.bypassed)),
+  ]),
+});
+
+const passedOn = (bypass: Bypass): readonly NftRule[] => [
+  ...(bypass === 'now'
+    ? [{ comment: 'a new dial', expressions: [...isDial, ...matchSyn('=='), jumpTo(DIALED)] }]
+    : []),
+  ...(bypass === 'never'
+    ? []
+    : [
+        {
+          comment: 'a hub has sent it past a service',
+          expressions: [...matchCtLabel(LABEL.bypassed), ...isOriginal, count('older')],
+        },
+      ]),
+];
+
+const sortChains = (bypass: Bypass): readonly NftChain[] => [
   {
     ...hooked('capture', 'leaving'),
     rules: [
       skipUnrouted(isEstablished),
       { comment: 'into a tunnel', expressions: [...matchOutputInterface(DEVICES), accept] },
+      ...passedOn(bypass),
       deliveredShortcut,
       endWait,
       { comment: 'sockets of the agent', expressions: [...fromAgent, accept] },
@@ -269,7 +304,12 @@ export const countRefused = {
 export const compileClearCounts = (
   classes: readonly ClassHead[],
   hasInterfaces: boolean,
+  bypass: Bypass,
 ): Pick<NftTable, 'sets' | 'chains'> => ({
   sets: FAMILIES.map(clearMap),
-  chains: [...sortChains, ...countChains(classes, hasInterfaces)],
+  chains: [
+    ...sortChains(bypass),
+    ...(bypass === 'now' ? [dialChain(classes)] : []),
+    ...countChains(classes, hasInterfaces),
+  ],
 });

@@ -162,7 +162,9 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   const [hasInterfaces, hasResting] = [interfaces.length > 0, resting.length > 0];
   const hasGuard = services.some(({ on_failure }) => on_failure === 'reject');
   const admission = compileAdmission(options.queue, options.listenPort);
-  const counts = compileClearCounts(classes, hasInterfaces);
+  const direct = services.filter(({ on_failure }) => on_failure === 'direct');
+  const bypass = direct.some(({ rests }) => rests) ? 'now' : direct.length > 0 ? 'possible' : 'never';
+  const counts = compileClearCounts(classes, hasInterfaces, bypass);
   const { labels = true, queue, listenPort } = options;
   const applies = desired.applies_forward_rules === true;
   const spill = compileSpill(

@@ -186,9 +186,13 @@ export const restingSet = (marks: readonly number[]): NftSet => marksSet(RESTING
  * Ahead of the rule that would mark the packet, so that it keeps the mark of another program. The routes of a service or tunnel
  * that rests keep their place: a wider one of another service does not get their traffic.
  */
-export const ifResting = (what: string, peeked: readonly NftExpression[], then: NftExpression): NftRule => ({
+export const ifResting = (
+  what: string,
+  peeked: readonly NftExpression[],
+  ...then: readonly NftExpression[]
+): NftRule => ({
   comment: `the peer is out of reach, ${what}`,
-  expressions: [...peeked, lookupSet(RESTING), then],
+  expressions: [...peeked, lookupSet(RESTING), ...then],
 });
 
 export const taken: NftRule = { comment: 'taken by the engine', expressions: [...matchClaimed, accept] };

@@ -353,6 +353,10 @@ export const wayBackChains = (
   {
     name: 'bypass',
     rules: [
+      {
+        comment: 'to be counted',
+        expressions: [...fromTunnel, ...notAnError, ...setCtLabel(LABEL.bypassed)],
+      },
       { comment: 'out of a tunnel', expressions: [...fromTunnel, accept] },
       ...expectHere('answer', notAnError),
       { comment: 'directly', expressions: [accept] },

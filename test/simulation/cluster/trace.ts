@@ -51,6 +51,8 @@ export function traceOf(first: Host, { servers }: Workload, packet: Packet): Tra
     hops.push({ serviceId: service.serviceId, entry, exit: paths.far });
     const onward = config.hub?.onward(entry.peerId, ...ends, traffic);
     if (onward?.way === 'refused') return end('blocked');
+    if (onward?.way === 'bypassed')
+      counted.push([paths.far, paths.far.pass({ ...packet, arrival: '', mark: MARK.dial }).counted]);
     return onward?.way === 'carried' ? relayed(paths.far, onward.mark) : delivered(paths.far);
   }
 
