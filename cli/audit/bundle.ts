@@ -13,8 +13,9 @@ import {
 } from '../../src/audit/bundle.ts';
 import { createAuditKeys } from '../../src/audit/keys.ts';
 import { MAX_MEMBERS } from '../../src/audit/limits.ts';
+import type { Peer } from '../../src/report/findings.ts';
 import { type Part, REPACKED, type Unpacked, unpackBundle } from './archive.ts';
-import { checkHistory, isSound, type Peer } from './history.ts';
+import { checkHistory, isSound } from './history.ts';
 import { openRecords, type Records } from './records.ts';
 
 /** Of a file that is read whole. */

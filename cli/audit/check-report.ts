@@ -11,14 +11,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { FILES, FIRST_FORMAT, THIRD_FORMAT } from '../../src/audit/bundle.ts';
 import { reportPage } from '../../src/audit/report-page.ts';
 import { type ReportSummary, readReportSummary } from '../../src/audit/summary.ts';
+import { availabilityLines } from '../../src/report/sites.ts';
+import { PERIOD_COLUMNS } from '../../src/report/summary.ts';
 import { isOlder } from '../../src/vocabulary/version.ts';
 import { linesOf } from '../files/audit-files.ts';
 import { counted } from '../text/audit-verdict.ts';
 import { type OpenedBundle, textIn } from './bundle.ts';
 import type { Findings } from './findings.ts';
 import { type Report, ROUTE_IDENTITY, routeLines } from './report.ts';
-import { availabilityLines } from './sites.ts';
-import { PERIOD_COLUMNS } from './summary.ts';
 
 export interface ReportCheck {
   /** `exact`: every byte. `figures`: all but the sentences. `rows`: only that report.csv has the changes and the plaintext. */

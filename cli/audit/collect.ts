@@ -11,6 +11,7 @@ import {
   sealFile,
   sumsFile,
 } from '../../src/audit/bundle.ts';
+import type { ReportPeriod } from '../../src/report/findings.ts';
 import { readBuild } from '../../src/version.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
@@ -26,7 +27,7 @@ import { readRange } from '../parse/filters.ts';
 import type { Input } from '../parse/input.ts';
 import { counted } from '../text/audit-verdict.ts';
 import { type Part, packBundle, writePart } from './archive.ts';
-import { type MemberFindings, type ReportPeriod, withFindings } from './findings.ts';
+import { type MemberFindings, withFindings } from './findings.ts';
 import { type Gathered, gather, type Job } from './gather.ts';
 import { reportOf, routeLines } from './report.ts';
 

@@ -1,11 +1,12 @@
 /** `audit verify NEW --against OLD`: checks that each record of a bundle continues that of an earlier bundle. */
 
 import type { LogReader } from '../../events/log/contract.ts';
+import type { Peer } from '../../src/report/findings.ts';
 import type { Position } from '../../src/vocabulary/brand.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import { counted } from '../text/audit-verdict.ts';
 import type { Bundle, OpenedBundle } from './bundle.ts';
-import { type Peer, withLog } from './history.ts';
+import { withLog } from './history.ts';
 import type { MemberRecord } from './records.ts';
 
 export interface Continuity {

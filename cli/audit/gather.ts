@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { compareWithCopy } from '../../src/audit/comparison.ts';
 import type { CopyFile } from '../../src/audit/copy-file.ts';
 import { LimitError } from '../../src/audit/limits.ts';
+import type { Peer } from '../../src/report/findings.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { MAX_SKEW_MS } from '../../src/vocabulary/time/hlc.ts';
 import type { Answer, ItemOf } from '../answers.ts';
@@ -12,7 +13,7 @@ import { Failure } from '../failure.ts';
 import { askMembers, membersAmong } from '../members/members.ts';
 import type { Report } from '../output/progress.ts';
 import { type Part, writePart } from './archive.ts';
-import { checkHistory, isSound, type Peer, withLog } from './history.ts';
+import { checkHistory, isSound, withLog } from './history.ts';
 import { asUnreadable, openRecords, type Records } from './records.ts';
 import type { Usage } from './report.ts';
 

@@ -4,6 +4,7 @@ import type { LogReader } from '../../events/log/contract.ts';
 import { Fold } from '../../projections/fold.ts';
 import { type HeaderLine, isWhole } from '../../src/audit/format.ts';
 import { type AuditReport, MOST_FAULTS } from '../../src/audit/verify.ts';
+import type { Peer } from '../../src/report/findings.ts';
 import { linesOf, verifyFile } from '../files/audit-files.ts';
 
 /** The history of one member, and the faults that keep it from being used. */
@@ -73,14 +74,6 @@ export async function withLog<Result>(
   } finally {
     log.close();
   }
-}
-
-export interface Peer {
-  readonly peer_id: string;
-  readonly name: string;
-  /** False for a former member. The log's own host always counts as a member. */
-  readonly is_member: boolean;
-  readonly is_full: boolean;
 }
 
 /** The present and former members at the end of a log, the key of each, and the version of the log's agent. */

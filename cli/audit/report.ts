@@ -30,6 +30,9 @@ import {
 } from '../../src/audit/report-rows.ts';
 import type { ReportSummary } from '../../src/audit/summary.ts';
 import { touches } from '../../src/audit/wholeness.ts';
+import type { ReportPeriod as Period } from '../../src/report/findings.ts';
+import { availabilityLines } from '../../src/report/sites.ts';
+import { lackingIn, openingOf, periodLines, summaryOf } from '../../src/report/summary.ts';
 import type { Position } from '../../src/vocabulary/brand.ts';
 import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
 import { isAgentEnd } from '../../src/vocabulary/problems.ts';
@@ -38,11 +41,9 @@ import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';
 import { counted } from '../text/audit-verdict.ts';
-import type { Findings, MemberFindings, ReportPeriod as Period } from './findings.ts';
+import type { Findings, MemberFindings } from './findings.ts';
 import type { ImportedHistory } from './history.ts';
 import { asUnreadable, type Records } from './records.ts';
-import { availabilityLines } from './sites.ts';
-import { lackingIn, openingOf, periodLines, summaryOf } from './summary.ts';
 
 /** The measured use of an entry's routes, or the reason why there is none. */
 export type Usage = Answer<'GET /v1/usage/routes'>['routes'] | string;

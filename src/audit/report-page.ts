@@ -141,7 +141,12 @@ ${table(['Host', 'Membership', 'Record', 'Up to'], rows, '')}
 ${table(['Host', 'From', 'To', 'Length', 'Reason'], gaps, 'The records cover the whole period.')}`;
 }
 
-export function reportPage(summary: ReportSummary): string {
+const UNSIGNED = html`<p class="caution">An agent has computed this page from its own records and copies, so it proves nothing. The command
+<code>arctic audit export --all</code> writes the same report into a signed bundle, with the files and the proofs that this page names.</p>
+`;
+
+/** @param kind `unsigned`: the page is in no bundle */
+export function reportPage(summary: ReportSummary, kind: 'bundled' | 'unsigned' = 'bundled'): string {
   const { collector, exported_at, since, until, timeline, incidents, is_complete } = summary;
   const period = `${timeText(since)} to ${timeText(until)} UTC`;
   const changes = timeline.filter(({ kind }) => kind === 'change');
@@ -160,7 +165,7 @@ export function reportPage(summary: ReportSummary): string {
 <body>
 <h1>Arctic audit report</h1>
 <p><b>${period}</b> (${lengthOf(since, until)}). Collected by ${collector} at ${timeText(exported_at)}. All times are UTC.</p>
-${summary.opening ? [opening(summary.opening, summary), services(summary)] : releasedServices(summary)}
+${kind === 'unsigned' && UNSIGNED}${summary.opening ? [opening(summary.opening, summary), services(summary)] : releasedServices(summary)}
 <h2>Timeline</h2>
 ${cut}${table(['Time', 'Kind', 'Length', 'Event'], timeline.map(timelineRow), 'Nothing happened in this period.')}
 <h2>Incidents</h2>
@@ -168,7 +173,7 @@ ${table(['Time', 'Length', 'Severity', 'Incident'], incidents.map(incidentRow), 
 <h2>Changes</h2>
 ${table(['Time', 'Author', 'Change', 'Reason'], changes.map(changeRow), 'Nothing was changed.')}
 ${evidence(summary)}
-<p class="note">This page is part of an audit bundle. The command <code>arctic audit verify</code> computes it again from the signed records in that bundle.</p>
+${kind === 'bundled' && html`<p class="note">This page is part of an audit bundle. The command <code>arctic audit verify</code> computes it again from the signed records in that bundle.</p>`}
 </body>
 </html>
 `.text;

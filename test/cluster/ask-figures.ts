@@ -2,8 +2,8 @@
 import { mkdtempSync } from 'node:fs';
 import { openBundle } from '../../cli/audit/bundle.ts';
 import { withFindings } from '../../cli/audit/findings.ts';
-import { openingOf, summaryOf } from '../../cli/audit/summary.ts';
 import type { ReportSummary } from '../../src/audit/summary.ts';
+import { openingOf, summaryOf } from '../../src/report/summary.ts';
 import { iso } from './ask-past.ts';
 import type { Span } from './contract.ts';
 import type { Effect } from './effects.ts';

@@ -1,13 +1,12 @@
 import { Type } from 'typebox';
 import {
-  driftAt,
+  type driftAt,
   driftSince,
   itemsSince,
   lastEventBehind,
   undoings,
 } from '../../../projections/history/drift-history.ts';
 import type { EpisodeQuestion } from '../../../projections/history/episodes.ts';
-import { instant } from '../../../projections/history/periods.ts';
 import { trafficDrift } from '../../../projections/history/problems.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { inSlices } from '../../scheduling/slices.ts';
@@ -38,11 +37,10 @@ export function driftEndpoints(app: App, context: LogContext, agent?: ApiContext
     const host = views.peers.get(log.origin)?.name ?? log.origin;
     const trafficIn = (range: EpisodeQuestion) =>
       inSlices(trafficDrift(log, directory.nameOf, range), signal);
-    async function driftThen(then: Parameters<typeof driftAt>[2]) {
-      const found = await driftAt(log, log.origin, then, { ...context.projections.history, signal });
-      const traffic = await trafficIn(instant('ms' in then ? { first: then.ms, last: then.ms } : then));
-      return { host, ...found, drift: found.drift || traffic.length > 0, traffic };
-    }
+    const driftThen = async (then: Parameters<typeof driftAt>[2]) => ({
+      host,
+      ...(await context.askPast('driftAt', then, signal)),
+    });
     async function repairsBefore(now: number) {
       const { since, range } = recentIn(request.query.since, log, now);
       const first = Date.parse(since);

@@ -10,6 +10,7 @@ import type { Contested } from '../../../projections/history/remarks.ts';
 import { recentRepairs } from '../../../projections/history/repairs.ts';
 import { covers } from '../../commands/scopes.ts';
 import { inSlices } from '../../scheduling/slices.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { countedLapse } from '../../vocabulary/time/period.ts';
 import type { ApiContext, App, LogContext } from '../context.ts';
 import { networkIn, TrafficQuery, trafficIn } from '../http/addresses.ts';
@@ -114,6 +115,7 @@ const RecordQuery = Type.Object(
   },
   strict,
 );
+const ReportQuery = Type.Object({ since: Type.Optional(Moment), until: Type.Optional(Moment) }, strict);
 const ActivityQuery = Type.Object({ since: Type.Optional(Moment) }, strict);
 
 /** The questions of an incident or an audit, each answered in one request. Without an `agent`, the present is the end of the log. */
@@ -231,6 +233,19 @@ export function questionEndpoints(app: App, context: LogContext, agent?: ApiCont
       masqueraded: agent?.masquerades?.().map(({ cidr }) => cidr) ?? [],
     };
     return context.askPast('flow', await withRecovered(request, question), clientGone(reply));
+  });
+
+  app.get('/v1/history/report', { schema: { querystring: ReportQuery } }, async ({ query }, reply) => {
+    const timeOf = (parameter: 'since' | 'until', end: 'first' | 'last') => {
+      const given = query[parameter];
+      return given === undefined ? null : isoTime(pointOf(log, pastMoment(given, parameter), end).ms);
+    };
+    const period = { since: timeOf('since', 'first'), until: timeOf('until', 'last') };
+    const { html } = await context.askPast('report', period, clientGone(reply));
+    return reply
+      .header('content-type', 'text/html; charset=utf-8')
+      .header('content-disposition', 'attachment; filename="arctic-report.html"')
+      .send(html);
   });
 
   app.get('/v1/history/record', { schema: { querystring: RecordQuery } }, ({ query }, reply) => {

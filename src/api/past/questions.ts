@@ -1,7 +1,9 @@
 /** The questions about the past that an agent answers in a thread of its own (thread.ts). Each takes and gives plain JSON. */
 
+import { driftAt } from '../../../projections/history/drift-history.ts';
 import { pointOf } from '../../../projections/history/episodes.ts';
-import { problemsIn } from '../../../projections/history/problems.ts';
+import { instant } from '../../../projections/history/periods.ts';
+import { problemsIn, trafficDrift } from '../../../projections/history/problems.ts';
 import type { RecordQuestion } from '../../../projections/history/record.ts';
 import { inSlices } from '../../scheduling/slices.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
@@ -9,12 +11,22 @@ import { clusterHistory } from './cluster.ts';
 import type { PastContext } from './context.ts';
 import { flowHistory } from './flow.ts';
 import { recordOfMember } from './members.ts';
+import { reportOf } from './report.ts';
 import { resourceHistory } from './resource.ts';
+import { flowAt } from './which.ts';
 
 export const QUESTIONS = {
   cluster: clusterHistory,
   resource: resourceHistory,
   flow: flowHistory,
+  flowAt,
+  async driftAt({ log, directory, history }, then: Parameters<typeof driftAt>[2]) {
+    const found = await driftAt(log, log.origin, then, history);
+    const moment = instant('ms' in then ? { first: then.ms, last: then.ms } : then);
+    const traffic = await inSlices(trafficDrift(log, directory.nameOf, moment), history.signal);
+    return { ...found, drift: found.drift || traffic.length > 0, traffic };
+  },
+  report: reportOf,
   async record(
     past,
     { peer_id = past.log.origin, ...question }: RecordQuestion & { readonly peer_id?: string | undefined },

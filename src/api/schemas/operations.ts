@@ -719,6 +719,14 @@ export const OPERATIONS = {
     scope: 'history.read',
     answers: { 200: FlowHistory },
   },
+  'GET /v1/history/report': {
+    id: 'getHistoryReport',
+    lane: 'past',
+    summary: 'Download the page of the audit report, without its signed records',
+    scope: 'audit.read',
+    orScope: 'history.read',
+    answers: { 200: { content: { 'text/html': text('A page without scripts.') } } },
+  },
   'GET /v1/history/outline': {
     id: 'getHistoryOutline',
     lane: 'past',

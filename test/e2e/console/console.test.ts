@@ -129,6 +129,10 @@ t.test('filter and export the audit', async (t) => {
   const signed = await exported('Export signed log');
   t.match(signed, 'service.updated');
   t.notMatch(signed, (await call('GET', '/v1/license')).signature);
+  t.match(
+    await exported('Download report'),
+    /Arctic audit report.*proves nothing.*How available.*night-shift/s,
+  );
 });
 
 t.test('the keyboard alone', async (t) => {

@@ -42,7 +42,11 @@ async function stage(cluster, seed: number, directory: string) {
     const { stdout } = spawnSync('tar', ['-xzOf', file, 'arctic-audit/report.json'], { encoding: 'utf8' });
     const history = JSON.parse(await at('hq', `history 10.91.3.0/24 --until ${iso(until)} --json`));
     const path = `/v1/history/cluster?since=${iso(from)}&until=${iso(until)}`;
+    const page = spawnSync('tar', ['-xzOf', file, 'arctic-audit/report.html'], { encoding: 'utf8' }).stdout;
+    const download = await cluster.request('dr', 'GET', path.replace('cluster', 'report'));
     return {
+      // The entries of the timeline name the collector first.
+      pages: [download.text, page].map((html) => /<h2>.*<h2>Timeline/s.exec(html)?.[0].split('\n')),
       ...JSON.parse(stdout).opening,
       access: history.access.map(({ source_peer, opened }) => [
         source_peer,
@@ -139,27 +143,30 @@ for (const seed of seeds('1'))
     }
 
     // Each client sends in both families. The simulated kernel rounds each of its four counters up.
-    // A hub counts the packets of its own site, and reports the time as unwatched for the others.
+    // The hub's guard drops the IPv4 of other sites, because their services have `reject` and the destination is private.
     const sent = sum(
-      witnessed
-        .filter(({ name }) => name.startsWith('hq'))
-        .flatMap(({ fates }) =>
-          Object.entries(fates).flatMap(([plane, spans]) =>
-            spans
-              .filter((one) => one.fate === 'direct' && one.from >= from && one.until <= until)
-              .map((one) => 2 * (one.until - one.from) * PACKETS_PER_MS[plane]),
-          ),
+      witnessed.flatMap(({ name, fates }) =>
+        Object.entries(fates).flatMap(([plane, spans]) =>
+          spans
+            .filter((one) => one.fate === 'direct' && one.from >= from && one.until <= until)
+            .map((one) => (name.startsWith('hq') ? 2 : 1) * (one.until - one.from) * PACKETS_PER_MS[plane]),
         ),
+      ),
     );
-    t.ok(before.readable.some(({ packets, unwatched_ms }) => packets > 0 && unwatched_ms > 0));
+    t.notOk(before.readable.some(({ packets, unwatched_ms }) => packets > 0 && unwatched_ms > 0));
     const counted = sum(before.readable.map(({ packets }) => packets));
-    t.ok(sent > 50 && counted >= sent - 1e-6 && counted < sent + 4 * ROUNDS, `${counted} of ${sent} packets`);
+    t.ok(
+      sent > 100 && counted >= sent - 1e-6 && counted < sent + 4 * ROUNDS,
+      `${counted} of ${sent} packets`,
+    );
 
     t.equal(
       before.rules.filter(({ withdrawn }) => withdrawn?.reason === 'done').length,
       ROUNDS * FAULTS.length,
     );
     t.ok(Math.abs(lateMs) <= ACCURACY_MS, `which dates a rule ${lateMs} ms after it took effect`);
+    for (const { pages } of [before, after])
+      t.strictSame(pages[0], pages[1] ?? [], "the download has the bundle's figures");
     for (const part of ['sites', 'readable', 'matrix', 'rules', 'routes', 'access', 'atStandby', 'atHub'])
       t.strictSame(after[part], before[part], `the restore has changed nothing in ${part}`);
   });

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { readableOf } from '../../../cli/audit/readable.ts';
 import { lookUpAccess } from '../../../projections/access/lookup.ts';
 import { configuredProtection } from '../../../projections/desired/protection.ts';
 import { createDirectory } from '../../../projections/history/directory.ts';
@@ -8,6 +7,7 @@ import { rosterIn } from '../../../projections/history/roster.ts';
 import { termsIn } from '../../../projections/history/terms.ts';
 import { lookUpRoute } from '../../../projections/lookup.ts';
 import { countServices } from '../../../projections/sites/stored-connections.ts';
+import { readableOf } from '../../../src/report/readable.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { createOffices } from './offices.ts';
 import { createStoredSites } from './stored-sites.ts';

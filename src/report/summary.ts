@@ -9,10 +9,10 @@ import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
 import { fateLines } from '../../projections/verdict/story-text.ts';
 import { type Entry, timelineOf } from '../../projections/verdict/timeline.ts';
-import { spreadsheetRow } from '../../src/audit/report-rows.ts';
-import type { Opening, ReportSummary } from '../../src/audit/summary.ts';
-import { atOnce } from '../../src/scheduling/slices.ts';
-import { endOfMs, isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { spreadsheetRow } from '../audit/report-rows.ts';
+import type { Opening, ReportSummary } from '../audit/summary.ts';
+import { atOnce } from '../scheduling/slices.ts';
+import { endOfMs, isoTime } from '../vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import { grantsOf } from './grants.ts';
 import { readableOf } from './readable.ts';
@@ -146,7 +146,10 @@ export function summaryOf(findings: Findings, exported_at: string, opening?: Ope
     services: totalsOf(findings),
     records: members.map(({ peer_id, name, leftAt, record }) => ({
       ...{ peer_id, name, left_at: leftAt },
-      holder: typeof record === 'string' || record.history || !record.holder ? null : nameOf(record.holder),
+      holder:
+        typeof record === 'string' || record.exportedAt !== undefined || !record.holder
+          ? null
+          : nameOf(record.holder),
       until: typeof record === 'string' ? null : isoTime(record.end),
     })),
     lacking: lackingIn(findings),

@@ -6,10 +6,10 @@ import { joined, lengthOf } from '../../projections/history/stretches.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
-import type { Opening } from '../../src/audit/summary.ts';
-import { bitsOf } from '../../src/vocabulary/net/cidr.ts';
-import { isoTime } from '../../src/vocabulary/time/hlc.ts';
-import { isOlder } from '../../src/vocabulary/version.ts';
+import type { Opening } from '../audit/summary.ts';
+import { bitsOf } from '../vocabulary/net/cidr.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
+import { isOlder } from '../vocabulary/version.ts';
 import type { Findings } from './findings.ts';
 import type { SiteIndex } from './sites.ts';
 
@@ -25,19 +25,10 @@ const timesOf = (all: readonly Claim[]) => joined(all.map(({ from, until }) => (
 function byPair({ plaintext = [], times, collected, members }: Findings, terms: Terms, index: SiteIndex) {
   const records = new Map(members.map(({ peer_id, record }) => [peer_id, record]));
   const { planOf, nameOf } = indexRoster(collected.roster);
-  const arriving = Map.groupBy(
-    collected.roster.services.flatMap(({ plans }) =>
-      plans.flatMap(({ entry, exits }) => exits.map((exit) => ({ entry, exit }))),
-    ),
-    ({ exit }): string => exit,
-  );
   /** The agent's rules were in place and it recorded their counts, so the bypass itself adds nothing. */
-  function isWatched({ service_id, peer_id, basis, cause, from }: Claim): boolean {
+  function isWatched({ peer_id, basis, cause, from }: Claim): boolean {
     const record = records.get(peer_id);
     if (basis !== 'state' || !WATCHED.includes(cause) || typeof record !== 'object') return false;
-    // A hub does not count the bypassed packets that came out of a third host's tunnel.
-    const [exit] = planOf(service_id, { from: isoTime(from) })?.exits ?? [];
-    if (arriving.get(peer_id)?.some(({ entry }) => entry !== exit)) return false;
     const start = lastStart(record.log, record.log.positionAt(from));
     return start?.type === 'agent.started' && !isOlder(start.data.version, COUNTS_FROM);
   }

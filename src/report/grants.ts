@@ -6,10 +6,10 @@ import { createDirectory } from '../../projections/history/directory.ts';
 import { createInviters } from '../../projections/history/inviter.ts';
 import { lasts, overlapOf } from '../../projections/history/stretches.ts';
 import type { RouteTerms, Term, Terms } from '../../projections/history/terms.ts';
-import type { Opening } from '../../src/audit/summary.ts';
-import { siteText } from '../../src/vocabulary/sites.ts';
-import { ruleText } from '../../src/vocabulary/text/access-text.ts';
-import { isoTime, timeOf } from '../../src/vocabulary/time/hlc.ts';
+import type { Opening } from '../audit/summary.ts';
+import { siteText } from '../vocabulary/sites.ts';
+import { ruleText } from '../vocabulary/text/access-text.ts';
+import { isoTime, timeOf } from '../vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
 import type { SiteIndex } from './sites.ts';
 

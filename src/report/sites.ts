@@ -6,10 +6,10 @@ import { lasts, overlapOf, type Stretch, stretchOf } from '../../projections/his
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
-import { percentText } from '../../src/audit/report-opening.ts';
-import { spreadsheetRow } from '../../src/audit/report-rows.ts';
-import type { Opening } from '../../src/audit/summary.ts';
-import { isoTime } from '../../src/vocabulary/time/hlc.ts';
+import { percentText } from '../audit/report-opening.ts';
+import { spreadsheetRow } from '../audit/report-rows.ts';
+import type { Opening } from '../audit/summary.ts';
+import { isoTime } from '../vocabulary/time/hlc.ts';
 import type { Findings } from './findings.ts';
 
 /** A gateway is a member for up to this long before it gets its site, or after it has lost that. It is no site of its own meanwhile. */

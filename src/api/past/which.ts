@@ -1,0 +1,125 @@
+/** The fate of one flow in a state of the configuration, and at a past moment. */
+import { upTo } from '../../../events/time/two-times.ts';
+import { lookUpAccess } from '../../../projections/access/lookup.ts';
+import { entryOf, siteAt } from '../../../projections/flow/entry.ts';
+import { type EntryFacts, type FlowFate, fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
+import { namedPeriod } from '../../../projections/history/history-periods.ts';
+import { networksAt } from '../../../projections/history/host-networks.ts';
+import { pastAt } from '../../../projections/history/past.ts';
+import { instant, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
+import { routingAt } from '../../../projections/history/routing.ts';
+import { type Lookup, lookUpRoute, type Question, serviceFor } from '../../../projections/lookup.ts';
+import {
+  NOT_YET,
+  takenLocally,
+  UNROUTED,
+  verdictFor,
+  verdictFrom,
+  withoutLocal,
+} from '../../../projections/verdict/verdict.ts';
+import type { Views } from '../../../projections/views.ts';
+import { inSlices, type Work } from '../../scheduling/slices.ts';
+import type { PeerId } from '../../vocabulary/brand.ts';
+import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
+import type { Moment as PastMoment } from '../../vocabulary/time/moment.ts';
+import { gravest, localLapse, type Period } from '../../vocabulary/time/period.ts';
+import type { Verdict } from '../../vocabulary/verdict.ts';
+import type { PastContext } from './context.ts';
+
+export interface Flow {
+  readonly traffic: Question;
+  /** The peer that sent the traffic to this hub. */
+  readonly via: PeerId | undefined;
+  /** Of this host. */
+  readonly facts: EntryFacts;
+}
+
+/** The route and the fate of the flow in one state of the configuration. */
+export function* judge(host: PeerId, { traffic, via, facts }: Flow, state: Views) {
+  const attached = facts.networks.map(({ cidr }) => cidr);
+  const entry = via ? host : entryOf(state, host, traffic.source, attached);
+  const known = entry === host ? facts : NO_FACTS;
+  const found = yield* lookUpRoute(state, entry, traffic, known.networks);
+  const access = found.winner && lookUpAccess(state, via ?? entry, traffic);
+  const fate = yield* fateOf(state, entry, traffic, known, found, via);
+  const peer = state.peers.get(entry);
+  const ends = {
+    entry_id: entry,
+    entry: peer?.name ?? entry,
+    from_site:
+      (traffic.source ? siteAt(state, traffic.source, true) : state.sites().get(peer?.site_id))?.name ?? null,
+    to_site: siteAt(state, traffic.destination)?.name ?? null,
+  };
+  return { found, access, fate, ends, isHere: entry === host };
+}
+
+const onlyEntryKnows = verdictFrom({ faults: [], exits: null });
+
+/** The verdict that the configuration alone gives, if any. */
+export function verdictOf({ outcome, text, bypasses }: FlowFate, isHere: boolean) {
+  if (outcome === 'denied') return { ...verdictFor('refused', 'no_route'), text };
+  if (isHere) return undefined;
+  if (outcome === 'down') return { ...verdictFor(bypasses ? 'direct' : 'refused', 'exit_down'), text };
+  return outcome === 'unrouted' ? UNROUTED : onlyEntryKnows;
+}
+
+/** The entry may have lost its exits, although other members hear them. */
+export const outcomeOf = (
+  { outcome, text }: FlowFate,
+  verdict?: Verdict,
+): Pick<FlowFate, 'outcome' | 'text'> =>
+  outcome === 'allowed' && verdict?.cause === 'exit_down'
+    ? { outcome: 'down', text: verdict.text }
+    : { outcome, text };
+
+export function takenIn({ local }: Lookup) {
+  const { network, isConflict, service } = local ?? {};
+  if (!isConflict || network === undefined || service === undefined || local?.cidr !== network.cidr)
+    return undefined;
+  return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
+}
+
+export async function flowAt(
+  { log, history, directory, now }: PastContext,
+  { at, ...present }: Flow & { readonly at: PastMoment },
+) {
+  const { traffic } = present;
+  const source = { log, history, nameOf: directory.nameOf };
+  const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
+  const networks = networksAt(log, at) ?? present.facts.networks;
+  const asked = { ...present, facts: { ...present.facts, networks } };
+  const { judged, past, late } = await routingAt(source, at, (state) =>
+    work(judge(log.origin, asked, state)),
+  );
+  const { found, fate, ends, isHere } = judged;
+  const flow = { ...ends, ...outcomeOf(fate) };
+  const isFuture = 'first' in at && at.first > now + MAX_SKEW_MS;
+  const given = verdictOf(fate, isHere);
+  if (given)
+    return {
+      past: { ...past, flow },
+      late,
+      period: null,
+      verdict: isFuture && found.winner ? NOT_YET : given,
+    };
+
+  const stateThen = async () => (await pastAt(source.history, upTo(log, at, 'effect'))).fold;
+  const id =
+    past.route?.service_id ??
+    found.local?.service.id ??
+    (await work(serviceFor(await stateThen(), log.origin, traffic, networks)))?.service.id;
+  const services = id ? [id] : [];
+  const counts = ({ cause }: Period) => (cause === 'local_network') === (found.local !== undefined);
+  const { periods } = await work(
+    periodsOf(log, { services, network: traffic.destination, counts, ...instant(at) }),
+  );
+  const period = gravest(periods);
+  const ofService = found.local ? undefined : (await work(verdictsAt(log, services, at))).get(id ?? '');
+  const recorded = takenIn(found) ?? (ofService && withoutLocal(ofService));
+  return {
+    past: { ...past, flow: { ...ends, ...outcomeOf(fate, recorded) } },
+    late,
+    period: period ? namedPeriod(log, directory.nameOf, period) : null,
+    verdict: recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED,
+  };
+}
