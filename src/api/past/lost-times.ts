@@ -14,8 +14,8 @@ import type { Recovered } from './members.ts';
 
 /** Of the newest restores, and of the full members that are asked for each. */
 const [MAX_LOSSES, MAX_HOLDERS] = [8, 3];
-/** Without a reply in this time, the history shows the lost time as unknown. */
-const TIMEOUT_MS = 4_000;
+/** The holder may have to start its thread, and to end another question first. Without its reply, the history has only the others' records. */
+const TIMEOUT_MS = 15_000;
 const PATH = '/v1/history/record';
 
 export function createRecovery(context: ApiContext) {
