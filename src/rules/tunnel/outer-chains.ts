@@ -12,8 +12,8 @@ import {
 } from '../../kernel/nft/expressions.ts';
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
-import { accept, matchAccepted, matchKind } from '../shared/packets.ts';
-import { forwarded, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
+import { accept, isOriginal, matchAccepted, matchCtMark, matchKind, notAnError } from '../shared/packets.ts';
+import { forwarded, notIntoTunnel, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
 import { checkSyn } from './connections.ts';
 import { probeRules, strikeOut, strikeOutBehindNat } from './drop-probes.ts';
@@ -51,12 +51,27 @@ const noteQuestion: NftRule = {
   expressions: [...otherThanTcp, ...trackAnswers.expressions],
 };
 
+/** Its route is gone, and NAT has never seen it. The agent is about to delete its entry in conntrack (passing-flows.ts). */
+const dropUntranslated: NftRule = {
+  comment: 'it has left its tunnel, and still has its private source',
+  expressions: [
+    ...otherThanTcp,
+    ...matchCtMark(MARK.entered),
+    ...isOriginal,
+    ...notAnError,
+    ...forwarded,
+    ...notIntoTunnel,
+    verdict('drop'),
+  ],
+};
+
 /** Behind the filters and the NAT of other programs. A host that captures no TCP probes none. */
 export const lateChains = (
   isExit: boolean,
   capturesTcp: boolean,
   checkOnward: readonly NftRule[],
   shortcuts: readonly NftRule[],
+  neverBypasses: boolean,
 ): readonly NftChain[] => [
   {
     ...hooked('tunnel', 'delivered'),
@@ -67,6 +82,7 @@ export const lateChains = (
     rules: [
       ...shortcuts,
       { comment: 'only forwarded', expressions: [...onlyForwarded, goTo('only_forwarded')] },
+      ...(neverBypasses ? [dropUntranslated] : []),
       ...checkOnward,
       ...(isExit ? [dropStranded] : []),
       checkSyn,

@@ -36,6 +36,15 @@ s.settimeout(2); s.connect((address, 0 if protocol == 'ping' else 7000))
 if protocol != 'tcp': s.send(bytes.fromhex(echo))
 answer = s.recv(100)
 if protocol != 'ping': print(answer.decode())`;
+/** Sends a datagram every millisecond, and prints each new address that the server sees. */
+const CALL = `
+import select, socket, sys
+s, last = socket.socket(type=socket.SOCK_DGRAM), None
+while True:
+    s.sendto(b'x', (sys.argv[1], 7000))
+    while select.select([s], [], [], .001)[0]:
+        seen = s.recv(100)
+        if seen != last: last = seen; print(seen.decode(), flush=True)`;
 /** Prints the servers whose address is readable in a frame. */
 const CAPTURE = `
 import socket, sys
@@ -154,4 +163,24 @@ t.test('a branch reaches the internet through the hub', { timeout: 600_000 }, as
   });
   await appearsAs(client);
   await appearsAs(client, PRIVATE);
+
+  await lab.exec('rome', [
+    'nft',
+    `table ip office { chain hide { type nat hook postrouting priority 100; oifname wan0 masquerade; };
+      chain left { type filter hook postrouting priority 2147483647; oifname wan0 ip saddr ${s.lanOf('rome').address} counter; }; }`,
+  ]);
+  const setAtStandby = (way: string) =>
+    s.arctic('dr', 'sites', 'update', 'rome', '--internet-through', way, '--yes');
+  await setAtStandby('hub');
+  await appearsAs('dr');
+  const call = lab.spawn(client, ['python3', '-S', '-c', CALL, INTERNET.ipv4]);
+  const isSeenAs = (host: string) => async () => call.output().endsWith(`${lab.host(host).address.ipv4}\n`);
+  await within('a call runs through the standby', isSeenAs('dr'));
+  await setAtStandby('uplink');
+  await within('the call goes on over the uplink', isSeenAs('rome'));
+  t.match(
+    (await lab.exec('rome', ['nft', 'list chain ip office left'])).stdout,
+    'packets 0 ',
+    'never with its private source',
+  );
 });
