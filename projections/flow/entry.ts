@@ -1,7 +1,9 @@
 /** Finds the gateway at which a client's traffic enters, so that any member can answer for that client. Pure. */
+
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { tableOf } from '../sites/table.ts';
 import type { SiteView, Views } from '../views.ts';
 
 /** The prefix length of the narrowest of these networks that has the address, or -1. */
@@ -13,9 +15,10 @@ const lengthAround = (address: Cidr, networks: readonly string[] = []): number =
 
 /** The site with the narrowest network around the address. Of two with the same network, the older one has it. */
 export function siteAt(views: Views, address: Cidr, withLocal = false): SiteView | undefined {
-  let [found, longest]: [SiteView | undefined, number] = [undefined, -1];
-  for (const site of views.sites().all) {
-    const length = lengthAround(address, [...site.networks, ...((withLocal && site.local_networks) || [])]);
+  const table = tableOf(views.sites());
+  let [found, longest] = [table.siteAround(address), table.lengthAround(address) ?? -1];
+  for (const site of withLocal ? views.sites().all : []) {
+    const length = lengthAround(address, site.local_networks);
     if (length > longest) [found, longest] = [site, length];
   }
   return found;

@@ -17,6 +17,8 @@ export interface SiteTable {
   siteOf(gateway: PeerId | undefined): SiteView | undefined;
   /** The site that has exactly this network. */
   ownerOf(cidr: string): SiteView | undefined;
+  /** The site with the narrowest network that contains this one. */
+  siteAround(cidr: Cidr): SiteView | undefined;
   /** The prefix length of the narrowest network of a site that contains this network. */
   lengthAround(cidr: Cidr): number | undefined;
 }
@@ -25,8 +27,21 @@ export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
   const networks = [...new Set(all.flatMap((site) => site.networks))];
   const byGateway = new Map(all.flatMap((site) => site.gateways.map((id) => [id, site])));
   const lengths = [...new Set(networks.map(prefixLength))].sort((a, b) => b - a);
-  let prefixes: ReadonlySet<string> | undefined;
+  let prefixes: ReadonlyMap<string, SiteView> | undefined;
   let owners: ReadonlyMap<string, SiteView> | undefined;
+  function narrowestAround(cidr: Cidr) {
+    prefixes ??= new Map(
+      all
+        .toReversed()
+        .flatMap((site) => site.networks.map((one) => [`${addressHex(one)}/${prefixLength(one)}`, site])),
+    );
+    const [address, own] = [addressHex(cidr), prefixLength(cidr)];
+    for (const length of lengths) {
+      const site = length <= own && prefixes.get(`${networkHex(address, length)}/${length}`);
+      if (site) return { site, length };
+    }
+    return undefined;
+  }
   return {
     networks,
     ownerOf(cidr) {
@@ -34,13 +49,8 @@ export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
       return owners.get(cidr);
     },
     siteOf: (gateway) => gateway && byGateway.get(gateway),
-    lengthAround(cidr) {
-      prefixes ??= new Set(networks.map((one) => `${addressHex(one)}/${prefixLength(one)}`));
-      const [address, own] = [addressHex(cidr), prefixLength(cidr)];
-      return lengths.find(
-        (length) => length <= own && prefixes?.has(`${networkHex(address, length)}/${length}`),
-      );
-    },
+    siteAround: (cidr) => narrowestAround(cidr)?.site,
+    lengthAround: (cidr) => narrowestAround(cidr)?.length,
   };
 });
 
