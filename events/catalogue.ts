@@ -1,6 +1,11 @@
 import type { Static } from 'typebox';
 import type { Stream } from '../src/vocabulary/stream.ts';
-import { AccessRuleAdded, AccessRuleDeleted } from './catalogue/access.ts';
+import {
+  AccessRuleAdded,
+  AccessRuleDeleted,
+  ExtendedRuleAdded,
+  ExtendedRuleEnded,
+} from './catalogue/access.ts';
 import { ChangeExplained } from './catalogue/change.ts';
 import {
   ClusterCreated,
@@ -346,6 +351,19 @@ export const CATALOGUE = {
   ),
   'access.rule_added': row('config', 1, AccessRuleAdded, 'An access rule was added.'),
   'access.rule_deleted': row('config', 1, AccessRuleDeleted, 'An access rule was deleted.'),
+  'access.extended_rule_added': row(
+    'config',
+    1,
+    ExtendedRuleAdded,
+    'An access rule was added that blocks, names a group, only logs, or expires.',
+  ),
+  'access.extended_rule_deleted': row('config', 1, ExtendedRuleEnded, 'Such an access rule was deleted.'),
+  'access.rule_expired': row(
+    'config',
+    1,
+    ExtendedRuleEnded,
+    'A full member recorded that an access rule has reached its end.',
+  ),
   'service.created': row('config', 1, ServiceCreated, 'A service was created.'),
   'service.updated': row('config', 1, ServiceUpdated, 'Settings of a service changed.'),
   'service.fallbacks_set': row('config', 1, ServiceFallbacksSet, 'The fallback exits of a service were set.'),

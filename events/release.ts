@@ -9,6 +9,9 @@ export const GATED_VERSION = '2.0.0';
 
 /** The configuration events that `MIN_PEER_VERSION` would store and ignore. No member writes one until all run `GATED_VERSION`. */
 export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
+  'access.extended_rule_added',
+  'access.extended_rule_deleted',
+  'access.rule_expired',
   'network.released',
   'service.connection_set',
   'site.services_retired',

@@ -350,6 +350,11 @@ export class Fold implements Views {
     }
   }
 
+  /** Ends the access rules that have expired. A host that is cut off cannot wait for the event that records it. */
+  endRules(now: number): void {
+    if (this.access.endRules(now)) this.#touched?.views.add('peers');
+  }
+
   /** This host trusts other issuers of licenses than before. */
   reconsiderLicenses(): void {
     this.#licenses.reconsider();

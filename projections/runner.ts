@@ -39,7 +39,8 @@ export interface NumberStore {
 
 export interface ProjectionsDeps {
   readonly log: WaypointLog & Pick<Log, 'subscribe' | 'snapshots'>;
-  readonly clock: Pick<Clock, 'after'>;
+  /** With `now`, access rules end at their expiry, without an event. */
+  readonly clock: Pick<Clock, 'after'> & Partial<Pick<Clock, 'now'>>;
   /** Which licenses may be in force on this host; default: all. */
   readonly trusts?: Trusts;
   /** Without it, the kernel's numbers are held only in memory. */
@@ -95,6 +96,9 @@ export interface Projections {
   rebuild(): Promise<Verification>;
 }
 
+/** Timers do not follow a step of the wall clock, so an expiry is checked at least this often. */
+const EXPIRY_CHECK_MS = 10_000;
+
 /** Creates the projections of a log; nothing is read before `start()`. */
 export function createProjections(options: ProjectionsOptions, deps: ProjectionsDeps): Projections {
   return new Runner(options, deps);
@@ -116,6 +120,7 @@ class Runner implements Projections {
   #sinceSnapshot = 0;
   #routesAtSnapshot = 0;
   #cancelSnapshot: (() => void) | undefined;
+  #cancelExpiry: (() => void) | undefined;
   #storing = false;
   #desired: DesiredServices | undefined;
   /** The last `#desired`, also while that is outdated. */
@@ -216,6 +221,7 @@ class Runner implements Projections {
     this.#deps.log.writes.finishAll();
     this.#unsubscribe();
     this.#unsubscribe = undefined;
+    this.#cancelExpiry?.();
     this.#cancelSnapshot?.();
     this.#cancelSnapshot = undefined;
     if (this.#sinceSnapshot > 0 || this.#storing) this.#storeSnapshot();
@@ -298,6 +304,7 @@ class Runner implements Projections {
   /** Everything derived is made anew from the fold as it is now. */
   #adopt(): void {
     atOnce(this.#fold.digesting());
+    this.#endRules();
     this.#fold.takeTouched();
     this.#forgetAll();
     this.#ours = this.#findOurs();
@@ -350,8 +357,22 @@ class Runner implements Projections {
     this.#announce();
   }
 
+  #endRules(): void {
+    const { clock, log } = this.#deps;
+    this.#cancelExpiry?.();
+    const expiring = this.#fold.access.expiring();
+    const now = expiring.length > 0 ? clock.now?.() : undefined;
+    if (now === undefined) return;
+    this.#fold.endRules(now);
+    const waits = expiring.map(({ expires_at = '' }) => Date.parse(expires_at) - now).filter((ms) => ms > 0);
+    this.#cancelExpiry = clock.after(Math.min(EXPIRY_CHECK_MS, ...waits), () =>
+      log.writes.whenFree(() => this.#unsubscribe && this.#announce()),
+    );
+  }
+
   /** Forgets what followed from what was touched, and says so. */
   #announce(): void {
+    this.#endRules();
     const touched = this.#fold.takeTouched();
     if (touched.views.size === 0) return;
     const stale = this.#staleDesired(touched);
@@ -411,7 +432,7 @@ class Runner implements Projections {
   #hasOtherExceptions(): boolean {
     const held = this.#desired?.firewall.access;
     if (held === undefined || !dependsOnRoutes(this.#fold.sites())) return false;
-    return !isDeepStrictEqual(held.rules, accessPolicy(this.#fold).rules);
+    return !isDeepStrictEqual(held.rules, accessPolicy(this.#fold, 'with log-only').rules);
   }
 
   /** A service with `keep_source` between two other hosts may bring this host further clients, through a hub. */
@@ -444,8 +465,11 @@ class Runner implements Projections {
         one.site_id && exceptsSites(one.agent_version),
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
-    const { layout, blocked, hasTable } = this.#fold.sites();
-    return JSON.stringify([peers, layout, blocked, hasTable, rules]);
+    const { all, layout, blocked, hasTable } = this.#fold.sites();
+    const named = all.flatMap(({ id, groups, counts_as }) =>
+      groups || counts_as ? [id, groups, counts_as] : [],
+    );
+    return JSON.stringify([peers, layout, blocked, hasTable, rules, named]);
   }
 
   #memoised(name: ProjectionName, make: () => string): string {

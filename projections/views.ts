@@ -214,6 +214,10 @@ export interface AccessNumbers {
   numberOf(key: string): number | undefined;
   /** The keys of all rules that some host may have shown under this number, deleted ones too. */
   meaningsOf(number: number): readonly string[];
+  /** Also a deleted rule. */
+  addedAs(key: string): AccessRuleView | undefined;
+  /** The rules with an expiry that no event has ended. They include those that have expired on this host's clock. */
+  expiring(): readonly AccessRuleView[];
 }
 
 export interface CredentialView {

@@ -128,6 +128,7 @@ async function settingsOf(client: Client, input: Input, gateways = input.list('g
   return {
     ...flagValues(ADDED_SITE_SETTINGS, input),
     networks: input.list('networks'),
+    as: input.text('as'),
     gateway_ids: gateways && (await Promise.all(gateways.map((peer) => peerId(peer, client)))),
     shared_address: address === 'none' ? null : address,
   };

@@ -36,8 +36,8 @@ const REASONS = {
 } as const;
 
 /** The present result, unless the verdict of the entry's service says it better. */
-function settledText({ host, now: { flow }, service, verdict }: Which): string | undefined {
-  if (flow === undefined || service === null) return undefined;
+function settledText({ host, now: { flow, access }, service, verdict }: Which): string | undefined {
+  if (flow === undefined || (service === null && !access?.denied)) return undefined;
   if (
     flow.outcome === 'denied' ||
     (flow.outcome === 'down' && (flow.entry !== host || verdict.traffic === 'carried'))

@@ -187,11 +187,18 @@ function readSite(reader: Reader, node: YamlNode, at: Range, what: string): Pars
 }
 
 function readRule(reader: Reader, node: YamlNode, at: Range, what: string): ParsedRule | undefined {
-  const mapping = reader.mapping(node, what, at, [...RULE_KEYS.map(({ field }) => field), 'reason']);
+  const mapping = reader.mapping(node, what, at, [
+    ...RULE_KEYS.map(({ field }) => field),
+    'expires',
+    'reason',
+  ]);
   if (mapping === undefined) return undefined;
   return {
     at: mapping.at,
     ...readSettings(reader, mapping, RULE_KEYS, what),
+    expires: mapping.entries.has('expires')
+      ? needed(reader, mapping, 'expires', what, () => reader.text(mapping, 'expires', what))
+      : undefined,
     reason: reader.text(mapping, 'reason', what),
   };
 }

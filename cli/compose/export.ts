@@ -95,8 +95,8 @@ function exportedRules({ access = [], sites = [] }: ClusterState, left: string[]
     if (spec === undefined) left.push(`access rule ${rule.id} is left out: its site was deleted`);
     return spec ?? [];
   });
-  return [...Map.groupBy(rules, (rule) => termsKey(rule as AccessTerms)).values()].flatMap((same) =>
-    same.slice(0, 1),
+  return [...Map.groupBy(rules, (rule) => termsKey(rule as AccessTerms) + rule.expires).values()].flatMap(
+    (same) => same.slice(0, 1),
   );
 }
 

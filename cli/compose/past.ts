@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { RULE_ADDED, RULE_ENDED } from '../../events/access-rules.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
 import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
@@ -36,7 +37,8 @@ const UNDONE_TYPES = new Set([
     'site.standby_hub_set',
     'site.link_set',
   ],
-  ...['access.rule_added', 'access.rule_deleted'],
+  ...RULE_ADDED,
+  ...RULE_ENDED,
   ...[...ADDED_SETTINGS, ...PEER_SETTINGS, ...ADDED_ROUTE_SETTINGS, ...ADDED_SITE_SETTINGS].flatMap(
     ({ added }) => added?.event ?? [],
   ),

@@ -12,7 +12,7 @@ import { addedOfRoute } from '../../src/vocabulary/route-settings.ts';
 import type { Client } from '../client/client.ts';
 import { entriesOf } from '../effect/entries.ts';
 import { hasSite } from '../text/route-sides.ts';
-import { withAccess } from './access/effect.ts';
+import { withAccess, withHubMoved } from './access/effect.ts';
 import type { ClusterState, RouteState, ServiceState } from './cluster-state.ts';
 import type { ChangeService, Plan } from './plan.ts';
 import { matchesIn, viewOf, withSitesRenamed } from './sites/spec.ts';
@@ -185,7 +185,7 @@ export function routingsOf(
     withAccess(
       routingFrom(later, sites?.after ?? [], [...after.values()], laterNetworks, blockedLater),
       access,
-      sites?.after ?? [],
+      withHubMoved(present, sites?.after ?? [], state.access ?? []),
       idAfter,
     ),
   ];

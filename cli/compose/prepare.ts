@@ -8,6 +8,7 @@ import { configurationFailure, connectionFailure, Failure } from '../failure.ts'
 import { type Row, show } from '../fields.ts';
 import { parseTimeout } from '../parse/duration.ts';
 import type { Input } from '../parse/input.ts';
+import { unexpired } from './access/spec.ts';
 import { withAuthors } from './authors.ts';
 import { type ClusterState, EMPTY_STATE } from './cluster-state.ts';
 import { type Asked, askAll, type Contacts, createContacts } from './contact.ts';
@@ -96,7 +97,7 @@ export async function prepare(
     const ignore = input.flag('ignore-unreachable');
     const known = new Map<string, Contact>([...asked].map(([name, { contact }]) => [name, contact]));
     if (coordinator.kind === 'bare') known.set(coordinator.peer.name, { kind: 'bare' });
-    const whole = planOf(spec, state, known, input.flag('prune'), spec);
+    const whole = planOf(spec, state, known, input.flag('prune'), spec, context.clock.now());
     const missing = new Set(
       whole.changes.flatMap((change) =>
         change.kind === 'peer' && change.action === 'add' && change.contact.kind === 'unreachable'
@@ -106,7 +107,7 @@ export async function prepare(
     );
     const reduced = ignore && missing.size > 0 ? without(spec, missing) : spec;
     const replan = (now: ClusterState, approved?: Plan) =>
-      planOf(reduced, now, known, input.flag('prune'), spec, approved);
+      planOf(reduced, now, known, input.flag('prune'), spec, context.clock.now(), approved);
     const client = coordinator.kind === 'member' ? coordinator.client : undefined;
     const plan = await withEffect(client, state, reduced === spec ? whole : replan(state));
     if (coordinator.kind === 'member')
@@ -216,6 +217,7 @@ function planOf(
   contacts: ReadonlyMap<string, Contact>,
   prune: boolean,
   whole: ClusterSpec,
+  time: number,
   approved?: Plan,
 ): Plan {
   const written = new Set(whole.services.map(({ name }) => name));
@@ -232,8 +234,10 @@ function planOf(
     sites: spec.sites,
     // An allow rule that was narrowed in the file must not stay beside the new one.
     access: spec.access && {
-      rules: spec.access,
-      removable: ({ key, action }) => action === 'allow' || mayPrune(key),
+      rules: unexpired(spec.access, time),
+      // A rule with an end is somebody's temporary exception, and goes by itself.
+      removable: ({ key, action, expires_at }) =>
+        expires_at === undefined && (action === 'allow' || mayPrune(key)),
       optionalSites: whole.sites?.map(({ name }) => name),
     },
     peers: spec.peers,

@@ -13,6 +13,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { notePastEnd, readMoment } from '../parse/moment.ts';
 import { noteLate, readEffective } from '../text/late-note.ts';
+import { unexpired } from './access/spec.ts';
 import { clusterIdOf, newRunId } from './apply.ts';
 import { withAuthors } from './authors.ts';
 import type { ClusterState } from './cluster-state.ts';
@@ -137,7 +138,11 @@ export const rollback: Run = async (context, input) => {
     const wanted = wantedPast(past, now, moment.group?.touched);
     // The overlaps of a past state were accepted then.
     const covers = [...new Set([...wanted.peers, ...(wanted.sites ?? [])].map(({ name }) => name))];
-    return { ...planChanges({ ...wanted, state: now, contacts: new Map() }), covers };
+    const access = wanted.access && {
+      ...wanted.access,
+      rules: unexpired(wanted.access.rules, context.clock.now()),
+    };
+    return { ...planChanges({ ...wanted, access, state: now, contacts: new Map() }), covers };
   };
   const after =
     effective || isPosition(moment.until)

@@ -30,6 +30,7 @@ const MARKS = {
   refused: ['-', 'red'],
   moved: ['~', 'yellow'],
   carried: ['+', 'green'],
+  allowed: ['+', 'green'],
   failover: ['~', 'yellow'],
 } as const satisfies Record<EffectKind, readonly [string, keyof Style]>;
 

@@ -1,6 +1,9 @@
 /** The changes of 2.0 that have no setting to keep, and that would cut something on this host. Pure, apart from reading the log. */
+
 import type { LogReader } from '../../events/log/contract.ts';
 import { MIN_PEER_VERSION } from '../../events/release.ts';
+import { endsIn } from '../../projections/access/ends.ts';
+import { uplinkPolicy } from '../../projections/access/uplink.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import {
   connectionsIn,
@@ -10,6 +13,8 @@ import {
 import { relaysOf } from '../../projections/sites/table.ts';
 import type { Views } from '../../projections/views.ts';
 import { outdatedMembers, versionsText } from '../../src/commands/release-gate.ts';
+import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { ruleNumbersText } from '../../src/vocabulary/text/access-text.ts';
 import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 
 /** A monthly job still counts as a client. */
@@ -83,11 +88,39 @@ function strayForwarding({ log, views, strayFlow }: UpgradeFacts): string | unde
   return `This host forwards ${strayFlow} only because Arctic has turned forwarding on, and would refuse that. To stay a router:\n  echo net.ipv4.ip_forward=1 >/etc/sysctl.d/forward.conf`;
 }
 
+/** The access rules that decide otherwise at this gateway. */
+function changedRules({ log, views }: UpgradeFacts): readonly string[] {
+  const [sites, site] = [views.sites(), views.peers.get(log.origin)?.site_id];
+  const own = endsIn(sites).networksOf(site ? [site] : []);
+  const { outbound, inbound } = uplinkPolicy({ rules: views.accessRules(), sites }, site) ?? {};
+  const onUplink = [
+    ...(outbound?.rules ?? []).map((rule) => ({ ...rule, hosts: rule.sources })),
+    ...(inbound?.rules ?? []).map((rule) => ({ ...rule, hosts: rule.destinations })),
+  ].filter(
+    ({ action, hosts }) => action === 'deny' && hosts.some((cidr) => own.some((one) => overlaps(one, cidr))),
+  );
+  const numbers = [...new Set(onUplink.flatMap(({ key }) => views.accessNumbers().numberOf(key) ?? []))];
+  const { branches_reach, standby_hub_id } = sites.layout ?? {};
+  return [
+    ...(numbers.length > 0
+      ? [
+          `This host would apply ${ruleNumbersText(numbers)} on its own uplink too, because a rule for 'internet' now holds there. Check 'arctic access list', and allow the traffic that must still pass.`,
+        ]
+      : []),
+    ...(site && site === standby_hub_id && branches_reach === 'hub'
+      ? [
+          "The branches would reach this standby's networks, as they reach the hub's. If they must not, add a rule with 'arctic access deny' for each direction first.",
+        ]
+      : []),
+  ];
+}
+
 export const upgradeBreaks = (facts: UpgradeFacts): readonly string[] =>
   [
     olderMembers(facts),
     plainClients(facts),
     ...narrowedSites(facts),
     ...changedConnections(facts),
+    ...changedRules(facts),
     strayForwarding(facts),
   ].filter((one) => one !== undefined);

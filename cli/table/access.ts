@@ -12,7 +12,7 @@ const side = (name: string, summary: string): Flag => ({
 });
 
 const TERMS: readonly Flag[] = [
-  side('from', 'The clients: sites, networks, addresses, all, branches or internet.'),
+  side('from', 'The clients: sites, groups, networks, addresses, all, branches or internet.'),
   side('to', 'The servers, in the same form.'),
   { name: 'protocol', type: 'text', value: 'NAME', choices: PROTOCOLS, summary: 'Match only this protocol.' },
   {
@@ -21,12 +21,30 @@ const TERMS: readonly Flag[] = [
     value: 'PORT,...',
     summary: 'Match only these destination ports of TCP and UDP, such as 22,8000-8100.',
   },
+  {
+    name: 'expires',
+    type: 'text',
+    value: 'WHEN',
+    summary: 'End the rule after a duration such as 2h, or at a time such as 2027-01-31T18:00Z.',
+  },
+  { name: 'replaces', type: 'text', value: 'RULE', summary: 'Delete this rule in the same step.' },
   DRY_RUN,
 ];
 
+const LOG_ONLY: Flag = {
+  name: 'log-only',
+  type: 'boolean',
+  summary: "Refuse nothing, and show in 'arctic access log' what the rule would refuse.",
+};
+const RULE = {
+  name: 'RULE',
+  required: true,
+  summary: "The rule's number, or its full ID (rule_...).",
+} as const;
+
 const EVALUATION =
-  'A connection passes unless a deny rule matches it and no allow rule does. Rules have no order. They apply to the traffic ' +
-  'that a route takes, and not within a site.';
+  'A block rule beats an allow rule, and that beats a deny rule. A connection that matches no rule passes. Rules apply to the ' +
+  "traffic that a route takes, and not within a site. One that names 'internet' also holds on a site's own uplink.";
 
 const commands = () => import('../commands/access.ts');
 
@@ -48,15 +66,15 @@ export const ACCESS: Group = {
       changes: true,
       summary: 'Refuse connections, and end the running ones.',
       description: `${EVALUATION} The rule keeps its --reason.`,
-      flags: TERMS,
+      flags: [LOG_ONLY, ...TERMS],
       examples: [
         {
           line: 'arctic access deny --from 10.1.9.0/24 --to all --reason guests',
           says: 'guests reach nothing',
         },
-        { line: 'arctic access deny --from all --to all --dry-run', says: 'preview denying by default' },
+        { line: 'arctic access deny --from all --to all --log-only', says: 'try denying by default' },
       ],
-      json: orDryRun({ api: 'AccessRule' }),
+      json: orDryRun({ api: 'AddedAccessRule' }),
       load: async () => (await commands()).deny,
     },
     {
@@ -75,11 +93,57 @@ export const ACCESS: Group = {
       load: async () => (await commands()).allow,
     },
     {
+      name: 'access block',
+      changes: true,
+      summary: 'Refuse connections in spite of every allow rule, and end the running ones.',
+      description: `${EVALUATION} The rule keeps its --reason.`,
+      flags: [LOG_ONLY, ...TERMS],
+      examples: [
+        {
+          line: 'arctic access block --from 10.1.0.2 --to all,internet --reason infected',
+          says: 'cut off one host',
+        },
+      ],
+      json: orDryRun({ api: 'AccessRule' }),
+      load: async () => (await commands()).block,
+    },
+    {
+      name: 'access log',
+      summary: 'Show who was refused, or would be by a log-only rule.',
+      description:
+        'Lists each client, server and kind of traffic once, the newest first. A full member asks every gateway. The count is that of all attempts since the entry began.',
+      flags: [
+        {
+          name: 'since',
+          type: 'text',
+          value: 'WHEN',
+          summary: 'Only entries with an attempt since this time (default: 7d).',
+        },
+        { name: 'rule', type: 'text', value: 'RULE', summary: 'Only the entries of this rule.' },
+        { name: 'all', type: 'boolean', summary: 'Also show the traffic that the rules now allow.' },
+      ],
+      examples: [{ line: 'arctic access log --since 1h', says: 'the last hour' }],
+      json: { api: 'AccessLogEntry', list: true },
+      load: async () => (await import('../commands/access-log.ts')).log,
+    },
+    {
+      name: 'access enforce',
+      changes: true,
+      summary: 'Replace a log-only rule with one that refuses.',
+      description:
+        'The new rule has a new number. With --dry-run, the command lists the logged traffic that it would refuse.',
+      args: [RULE],
+      flags: [DRY_RUN],
+      examples: [{ line: 'arctic access enforce 4 --dry-run', says: 'see who would be refused' }],
+      json: orDryRun({ api: 'AccessRule' }),
+      load: async () => (await commands()).enforce,
+    },
+    {
       name: 'access delete',
       changes: true,
       aliases: ['access rm', 'access remove'],
       summary: 'Delete an access rule.',
-      args: [{ name: 'RULE', required: true, summary: "The rule's number, or its full ID (rule_...)." }],
+      args: [RULE],
       flags: [DRY_RUN],
       examples: [{ line: 'arctic access delete 2', says: 'delete rule 2' }],
       json: orDryRun({ schema: 'DELETED_ACCESS_RULE' }),

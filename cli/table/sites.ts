@@ -29,6 +29,13 @@ const SETTINGS: readonly Flag[] = SITE_SETTINGS.map((row) => ({
   ...AS_FLAG[row.field],
 }));
 
+const AS: Flag = {
+  name: 'as',
+  type: 'text',
+  value: 'GROUP',
+  summary: 'Put the networks that you name into this group, which access rules can use.',
+};
+
 const commands = () => import('../commands/sites.ts');
 
 export const SITES: Group = {
@@ -63,7 +70,7 @@ export const SITES: Group = {
         "Creates a site. If the sites are connected, so is the new one. For a new host, use 'arctic peers invite' " +
         "instead, because setup creates the host's site. By default, the gateway is the peer with the site's name, and the networks are its client networks.",
       args: [{ name: 'NAME', required: true, summary: 'Name of the new site.' }],
-      flags: [...SETTINGS.filter(({ name }) => name !== 'name'), COVERS, DRY_RUN],
+      flags: [...SETTINGS.filter(({ name }) => name !== 'name'), AS, COVERS, DRY_RUN],
       examples: [
         {
           line: 'arctic sites create paris --networks 10.1.0.0/24',
@@ -87,6 +94,7 @@ export const SITES: Group = {
           summary: 'Move these networks here from their present sites.',
         },
         ...SETTINGS,
+        AS,
         COVERS,
         DRY_RUN,
       ],
@@ -94,6 +102,10 @@ export const SITES: Group = {
         {
           line: 'arctic sites update paris --add-networks 10.1.20.0/24',
           says: 'paris has a new VLAN',
+        },
+        {
+          line: 'arctic sites update paris --add-networks 10.1.5.0/24 --as tills',
+          says: "the rules for 'tills' cover it",
         },
         {
           line: 'arctic sites update paris --add-local-networks 10.1.99.0/24',

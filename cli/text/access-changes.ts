@@ -1,28 +1,41 @@
 /** Notes on changes that concern access rules. */
-import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
+import { membersAt } from '../../projections/sites/groups.ts';
+import { groupNameOf } from '../../src/vocabulary/access.ts';
+import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { namedRuleText, ruleNumbersText } from '../../src/vocabulary/text/access-text.ts';
 import type { AccessRule } from '../client/access-support.ts';
 
-/** An operator who denies one VLAN of a site to another would believe that they are apart. */
+export const overriddenNote = (allows: readonly number[]): string =>
+  `Note: a part of this traffic stays allowed by ${ruleNumbersText(allows)}. Only 'arctic access block' beats an allow rule.`;
+
+/** An operator who denies one network of a site would believe that it is apart from the site's other networks. */
 export function withinSiteNote(
-  { from, to }: AccessRule,
-  sites: readonly { readonly id: string; readonly name: string; readonly networks: readonly string[] }[],
+  { action, from, to }: AccessRule,
+  sites: readonly {
+    readonly id: string;
+    readonly name: string;
+    readonly networks: readonly string[];
+    readonly groups?: readonly string[];
+  }[],
 ): string | undefined {
-  const ownersOf = (end: string) =>
-    sites.filter(
-      ({ id, networks }) => end === id || (end.includes('/') && networks.some((cidr) => overlaps(end, cidr))),
-    );
-  const site = sites.find((one) =>
-    [...from, ...to].every(
-      (end) =>
-        ownersOf(end).length === 1 &&
-        (end === one.id || (end.includes('/') && one.networks.some((cidr) => isWithin(end, cidr)))),
-    ),
-  );
-  return (
-    site &&
-    `Note: both sides of this rule lie in site ${site.name}, and rules don't apply within a site. Use that site's own firewall.`
-  );
+  const partsOf = (site: (typeof sites)[number], end: string): readonly string[] => {
+    if (end === 'all' || end === site.id) return site.networks;
+    if (end.includes('/')) return site.networks.some((cidr) => overlaps(end, cidr)) ? [end] : [];
+    return membersAt(site).flatMap(({ name, cidr }) => (name === groupNameOf(end) ? cidr : []));
+  };
+  const isNarrow = (end: string): boolean => end.includes('/') || groupNameOf(end) !== undefined;
+  // A rule between whole sites says nothing about one site.
+  if (action === 'allow' || ![...from, ...to].some(isNarrow)) return undefined;
+  const names = sites
+    .filter((site) => {
+      const [clients, servers] = [from, to].map((ends) => ends.flatMap((end) => partsOf(site, end)));
+      return clients?.some((client) => servers?.some((server) => server !== client));
+    })
+    .map(({ name }) => name);
+  const where = names.length > 3 ? `${names.length} sites` : `site ${names.join(', ')}`;
+  return names.length === 0
+    ? undefined
+    : `Note: rules don't apply within a site, so this one doesn't cover the traffic that stays within ${where}. Use the site's own firewall for that.`;
 }
 
 /** What the deletion of a site has done to the rules. */

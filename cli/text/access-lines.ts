@@ -32,11 +32,12 @@ export function ruleLines(
 
 export function decisionLines(access: Access | undefined, columns: number | undefined): readonly string[] {
   if (access === undefined) return [];
-  const { denied, rule, overrides, others, other_count } = access;
+  const { denied, rule, overrides, logged_by, others, other_count } = access;
   const allowed = overrides ? 'Allowed by a route of this branch.' : 'No access rule denies this traffic.';
   return [
     ...(rule ? ruleLines(denied ? 'Denied by' : 'Allowed by', rule, columns, '') : [allowed]),
     ...(overrides ? [entry(`in spite of ${titleOf(overrides)}`, columns)] : []),
+    ...(logged_by ? [entry(`It would be denied by ${titleOf(logged_by)}`, columns, '')] : []),
     ...(others.length === 0 ? [] : ['Rules for a part of it; query with --from, --protocol and --port:']),
     ...others.map((other) => entry(titleOf(other), columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),

@@ -44,7 +44,9 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
           isNetwork(route.source_cidr) && (!isNarrowed(route) || isChoice({ ...route, except_cidrs: [] })),
       );
     case 'access.rule_added':
+    case 'access.extended_rule_added':
       return (
+        !('expires_at' in data && Number.isNaN(Date.parse(data.expires_at))) &&
         [...data.from, ...data.to].every((end) => !end.includes('/') || isCidr(end)) &&
         (data.ports === null || isChoice({ ...data, except_cidrs: [] }))
       );

@@ -72,7 +72,15 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
   [
     '1.11.0',
     195_747_214,
-    ['network.released', 'token.revoked', 'service.connection_set', 'site.services_retired'],
+    [
+      'network.released',
+      'token.revoked',
+      'service.connection_set',
+      'site.services_retired',
+      'access.extended_rule_added',
+      'access.extended_rule_deleted',
+      'access.rule_expired',
+    ],
   ],
 ];
 

@@ -1,6 +1,6 @@
 import { choiceSuffix, choiceText } from '../../src/vocabulary/net/route-choice.ts';
 import { siteText } from '../../src/vocabulary/sites.ts';
-import { ruleText } from '../../src/vocabulary/text/access-text.ts';
+import { ruleText, type WordedRule } from '../../src/vocabulary/text/access-text.ts';
 import { HEADLINES, measureText } from '../../src/vocabulary/text/deviation-text.ts';
 import { printable } from '../../src/vocabulary/text/printable.ts';
 import { reachText } from '../../src/vocabulary/text/role-text.ts';
@@ -137,6 +137,14 @@ const configured: Sentence<'agent.configured'> = ({ settings: now, previous }, _
         .map((key) => `${key} from ${previous[key] ?? 'its default'} to ${now[key] ?? 'its default'}`)
         .join(', ')}`;
 
+const ruleAdded = (
+  d: WordedRule & { readonly number: number },
+  entity: string,
+  name: (id: string) => string,
+) => `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`;
+const ruleEnded = (verb: string) => (d: WordedRule, entity: string, name: (id: string) => string) =>
+  `access rule ${name(entity)} ${verb}: ${ruleText(d, name)}`;
+
 const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'cluster.created': (d) => `cluster ${d.name ?? d.cluster_id} created for ${d.customer_id}`,
   'cluster.initialised': (d) => `cluster ${d.cluster_id} initialised${d.forced ? ' by force' : ''}`,
@@ -216,9 +224,11 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'site.link_set': (d, _, name) =>
     `sites ${d.site_ids.map((id) => name(id)).join(' and ')} ${d.linked ? 'linked directly' : 'unlinked'}`,
   'site.services_retired': () => 'connections between the sites follow from the table of sites',
-  'access.rule_added': (d, entity, name) =>
-    `access rule ${name(entity) === entity ? d.number : name(entity)} added: ${ruleText(d, name)}`,
-  'access.rule_deleted': (d, entity, name) => `access rule ${name(entity)} deleted: ${ruleText(d, name)}`,
+  'access.rule_added': ruleAdded,
+  'access.extended_rule_added': ruleAdded,
+  'access.rule_deleted': ruleEnded('deleted'),
+  'access.extended_rule_deleted': ruleEnded('deleted'),
+  'access.rule_expired': ruleEnded('expired'),
   'service.created': (d, _, name) =>
     `service ${d.name} created: ${name(d.source_peer_id)} -> ${name(d.target_peer_id)} over ${d.transport_type}`,
   'service.updated': (d, entity, name) => `service ${name(entity)} updated: ${settings(d, name)}`,

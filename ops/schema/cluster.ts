@@ -40,6 +40,9 @@ const Route = Type.Object(fieldsOf(ROUTE_SETTINGS), {
 const AccessRule = Type.Object(
   {
     ...fieldsOf(RULE_KEYS),
+    expires: Type.Optional(
+      Type.String({ description: 'The time at which the rule ends, such as 2027-01-31T18:00Z.' }),
+    ),
     reason: Type.Optional(Type.String({ description: 'Why the rule exists. Default: as it is.' })),
   },
   strict,

@@ -1,9 +1,12 @@
 /** Resolves the sites and groups of an access rule to networks. Pure. */
-import type { AccessEnd } from '../../src/vocabulary/access.ts';
+
+import { type AccessEnd, groupNameOf } from '../../src/vocabulary/access.ts';
 import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
 import { withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { membersAt } from '../sites/groups.ts';
+import { countsAsBranch } from '../sites/layout.ts';
 import type { SitesView, SiteView } from '../views.ts';
 
 export const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
@@ -33,12 +36,14 @@ function resolver(sites: SitesView) {
     });
   const sitesOf = (end: AccessEnd): readonly SiteView[] =>
     end === 'branches'
-      ? sites.all.filter(({ id }) => id !== sites.layout?.hub_id)
+      ? sites.all.filter((site) => countsAsBranch(sites.layout?.hub_id, site))
       : [sites.get(end) ?? []].flat();
 
   function resolve(end: AccessEnd): readonly Cidr[] {
     if (end === 'all') return EVERYWHERE;
     if (end === 'internet') return UNICAST.flatMap((range) => without(range, [...NOT_PUBLIC, ...owned]));
+    const group = groupNameOf(end);
+    if (group) return sites.all.flatMap(membersAt).flatMap(({ name, cidr }) => (name === group ? cidr : []));
     return end.includes('/') ? [end as Cidr] : sitesOf(end).flatMap(ownNetworks);
   }
 

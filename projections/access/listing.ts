@@ -1,5 +1,5 @@
 /** The access rules as answers show them. */
-import type { AccessEnd, AccessTerms } from '../../src/vocabulary/access.ts';
+import { type AccessEnd, type AccessTerms, groupNameOf, termsOf } from '../../src/vocabulary/access.ts';
 import type { SitesView, Views } from '../views.ts';
 import { internetOnlyRule } from './internet.ts';
 import { KEEP_BRANCHES_APART } from './policy.ts';
@@ -15,10 +15,12 @@ const DERIVED: Rule = { ...KEEP_BRANCHES_APART, id: null, reason: '--branches-re
 
 export function shownRule(sites: SitesView, rule: Rule) {
   const nameOf = (end: AccessEnd): string =>
-    end.startsWith('site_') ? (sites.get(end)?.name ?? `${sites.nameOf(end) ?? end} (deleted)`) : end;
-  const { id, key, action, from, to, protocol, ports, reason, created_at } = rule;
+    end.startsWith('site_')
+      ? (sites.get(end)?.name ?? `${sites.nameOf(end) ?? end} (deleted)`)
+      : (groupNameOf(end) ?? end);
+  const { id, key, from, to, reason, created_at } = rule;
   const names = { from_names: from.map(nameOf), to_names: to.map(nameOf) };
-  return { id, key, action, from: [...from], to: [...to], ...names, protocol, ports, reason, created_at };
+  return { id, key, ...termsOf(rule), ...names, reason, created_at };
 }
 
 export type ShownRule = ReturnType<typeof shownRule>;

@@ -1,7 +1,8 @@
 /**
- * The access policy: a new connection passes unless a `deny` matches it and no `allow` does. It concerns the traffic that a route or
- * the interface of a service takes, whether the service then carries it or not. Pure.
+ * The access policy: `block` beats `allow`, `allow` beats `deny`, and a new connection that matches no rule passes. It concerns the traffic
+ * that a route or the interface of a service takes, whether the service then carries it or not. uplink.ts adds a site's own uplink. Pure.
  */
+
 import { type AccessTerms, BRANCHES_APART } from '../../src/vocabulary/access.ts';
 import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
 import { isHexIn, withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
@@ -9,6 +10,7 @@ import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { type Traffic, takesTraffic } from '../../src/vocabulary/net/route-choice.ts';
 import { ALL_SITES } from '../../src/vocabulary/sites.ts';
 import { commonParts } from '../desired/guarded-routes.ts';
+import { countsAsBranch, hubsOf } from '../sites/layout.ts';
 import { matchesAmong } from '../sites/matches.ts';
 import { sitesBehindHub } from '../sites/table.ts';
 import type { RouteView, ServiceView, SitesView, Views } from '../views.ts';
@@ -28,11 +30,17 @@ export interface PolicyInput {
   >;
 }
 
+/** The sites that `branches_reach: hub` keeps apart. The stored services of 1.11 kept the standby apart too. */
+function keptApart({ all, layout, hasTable }: SitesView) {
+  const hubs = hubsOf(layout).slice(0, hasTable ? 2 : 1);
+  return all.filter((site) => !hubs.includes(site.id) && countsAsBranch(layout?.hub_id, site));
+}
+
 /** An operator's route from a branch to a network of another branch, or to a part of one. A wider route is no exception. */
 function* exceptions({ sites, routes }: PolicyInput): Iterable<PolicyRule> {
   const { networksOf } = endsIn(sites);
-  const apart = networkIndex(networksOf(['branches']));
-  const branches = sites.all.filter(({ id }) => id !== sites.layout?.hub_id);
+  const branches = keptApart(sites);
+  const apart = networkIndex(networksOf(branches.map(({ id }) => id)));
   const siteOf = new Map(branches.flatMap(({ id, gateways }) => gateways.map((peer) => [peer, id])));
   for (const [entry, all] of routes()) {
     const site = siteOf.get(entry);
@@ -59,35 +67,58 @@ function* exceptions({ sites, routes }: PolicyInput): Iterable<PolicyRule> {
 export const dependsOnRoutes = (sites: SitesView): boolean =>
   sites.layout?.branches_reach === 'hub' || sitesBehindHub(sites).length > 0;
 
-export function policyOf(input: PolicyInput): AccessPolicy {
-  const { networksOf, sitesOf } = endsIn(input.sites);
-  const resolve = ({ key, action, protocol, ports, from, to }: PolicyInput['rules'][number]): PolicyRule => ({
+type StoredRule = PolicyInput['rules'][number];
+
+export function resolveRule(
+  sites: SitesView,
+  { key, action, protocol, ports, from, to, log_only }: StoredRule,
+): PolicyRule {
+  const { networksOf, sitesOf } = endsIn(sites);
+  return {
     key,
-    action,
+    action: action === 'allow' ? 'allow' : 'deny',
+    ...(log_only && { isLogOnly: true }),
     protocol,
     ports,
     sources: networksOf(from),
+    ...(from.includes('internet') && { publicSources: networksOf(['internet']) }),
     origins: sitesOf(from),
     destinations: networksOf(to),
-  });
-  const stored = input.rules.map(resolve);
-  const derived =
-    input.sites.layout?.branches_reach === 'hub' ? [...exceptions(input), resolve(KEEP_BRANCHES_APART)] : [];
-  const internetOnly = [...internetOnlyPolicy(input.sites, input.routes)];
-  const isWide = (at: number): boolean =>
-    internetOnly.length > 0 &&
-    ['all', 'internet'].some((group) => input.rules[at]?.to.some((end) => end === group));
-  const wide = stored.filter(({ action }, at) => action === 'allow' && isWide(at));
+  };
+}
+
+/** The rules with this action, and then those that only log. */
+export const withAction = (
+  rules: readonly StoredRule[],
+  wanted: StoredRule['action'],
+): readonly StoredRule[] =>
+  rules
+    .filter(({ action }) => action === wanted)
+    .sort((a, b) => Number(a.log_only ?? 0) - Number(b.log_only ?? 0));
+
+export function policyOf(input: PolicyInput, logOnly?: 'with log-only'): AccessPolicy {
+  const { sites } = input;
+  const stored = input.rules.filter(({ log_only }) => logOnly || !log_only);
+  const resolve = (rules: readonly StoredRule[]) => rules.map((rule) => resolveRule(sites, rule));
+  const apart = sites.layout?.branches_reach === 'hub' ? keptApart(sites).map(({ id }) => id) : undefined;
+  const internetOnly = [...internetOnlyPolicy(sites, input.routes)];
+  const isWide = ({ to }: StoredRule): boolean =>
+    internetOnly.length > 0 && (to.includes('all') || to.includes('internet'));
+  const allows = withAction(stored, 'allow');
+  const wide = allows.filter(isWide);
   return {
     rules: [
-      ...stored.filter(({ action }, at) => action === 'allow' && !isWide(at)),
+      ...resolve(withAction(stored, 'block')),
+      ...resolve(allows.filter((rule) => !isWide(rule))),
       ...(wide.length > 0 ? withoutExceptions(internetOnly) : []),
-      ...wide,
-      ...stored.filter(({ action }) => action === 'deny'),
-      ...derived,
+      ...resolve(wide),
+      ...resolve(withAction(stored, 'deny')),
+      ...(apart
+        ? [...exceptions(input), resolveRule(sites, { ...KEEP_BRANCHES_APART, from: apart, to: apart })]
+        : []),
       ...internetOnly,
     ],
-    listed: input.sites.all.flatMap(({ networks }) => networks),
+    listed: sites.all.flatMap(({ networks }) => networks),
   };
 }
 
@@ -113,13 +144,16 @@ export const operatorsRoutes = (
       : routes,
   ] as const;
 
-export const accessPolicy = (views: Views): AccessPolicy =>
-  policyOf({
-    rules: views.accessRules(),
-    sites: views.sites(),
-    routes: () =>
-      views.services.list().map((service) => operatorsRoutes(service, views.routes.ofService(service.id))),
-  });
+export const accessPolicy = (views: Views, logOnly?: 'with log-only'): AccessPolicy =>
+  policyOf(
+    {
+      rules: views.accessRules(),
+      sites: views.sites(),
+      routes: () =>
+        views.services.list().map((service) => operatorsRoutes(service, views.routes.ofService(service.id))),
+    },
+    logOnly,
+  );
 
 /** The first packet of a connection. The addresses are in hex. */
 export interface Opening {
@@ -135,16 +169,22 @@ export interface Opening {
 }
 
 /** The connection passes unless the result is a `deny`. */
-export function decidingRule({ rules, listed }: AccessPolicy, opening: Opening): PolicyRule | undefined {
+export function decidingRule(
+  { rules, listed }: AccessPolicy,
+  opening: Opening,
+  logOnly?: 'with log-only',
+): PolicyRule | undefined {
   const { source, destination, traffic, isForged = false } = opening;
-  const { origin, shownAs = source } = isForged || !isHexIn(listed, source) ? opening : {};
+  const { origin, shownAs } = isForged || !isHexIn(listed, source) ? opening : {};
   const family = source.length === 8 ? 'ipv4' : 'ipv6';
   return rules.find(
     (rule) =>
+      (logOnly || !rule.isLogOnly) &&
       !(isForged && rule.action === 'allow') &&
       takesTraffic(rule, family, traffic) &&
       isHexIn(rule.destinations, destination) &&
-      ([source, shownAs].some((one) => isHexIn(rule.sources, one)) ||
+      ((isHexIn(rule.sources, source) && !(shownAs && isHexIn(rule.publicSources, source))) ||
+        (shownAs !== undefined && isHexIn(rule.sources, shownAs)) ||
         (origin !== undefined && rule.origins.includes(origin))),
   );
 }

@@ -1,27 +1,36 @@
 /** The access rules that a host enforces, and what it knows about the senders. Pure. */
+
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { isHexIn } from '../../src/vocabulary/net/cidr.ts';
 import { accessPolicy, type Opening } from '../access/policy.ts';
+import { uplinkPolicy } from '../access/uplink.ts';
 import type { Views } from '../views.ts';
 import type { DesiredAccess, DesiredIptun } from './contract.ts';
 import type { Relevant } from './relevant.ts';
 
-/** Undefined if no rule denies anything, or if the host has no service. */
+/** Undefined if no rule denies anything, or if the host has neither a service nor a rule for its uplink. */
 export function desiredAccess(
   views: Views,
   local: PeerId,
   { entries, exits, refusing }: Relevant,
   iptun: DesiredIptun,
 ): DesiredAccess | undefined {
-  if (entries.length + exits.length + refusing.length === 0) return undefined;
-  const policy = accessPolicy(views);
-  if (!policy.rules.some(({ action }) => action === 'deny')) return undefined;
   const { site_id, client_networks = [] } = views.peers.get(local) ?? {};
+  const uplink = uplinkPolicy({ rules: views.accessRules(), sites: views.sites() }, site_id);
+  if (entries.length + exits.length + refusing.length === 0 && uplink === undefined) return undefined;
+  const policy = accessPolicy(views, 'with log-only');
+  if (!policy.rules.some(({ action }) => action === 'deny')) return undefined;
   const peers = iptun.peers.map(({ peer_id, mark }) => {
     const { site_id: site, role, client_networks: own = [] } = views.peers.get(peer_id) ?? {};
     return { peer_id, mark, ...(site && { site }), ...(role && { limited_to: own as readonly Cidr[] }) };
   });
-  return { ...policy, ...(site_id && { site: site_id }), own: client_networks as readonly Cidr[], peers };
+  return {
+    ...policy,
+    ...(site_id && { site: site_id }),
+    own: client_networks as readonly Cidr[],
+    peers,
+    ...(uplink && { uplink: { ...uplink, interfaces: [] } }),
+  };
 }
 
 /** The sender of a connection that came from a peer. `source` is in hex. */

@@ -216,6 +216,12 @@ export interface DesiredAccess extends AccessPolicy {
     /** Of a limited member: the only networks of sites that it may show. */
     readonly limited_to?: readonly Cidr[];
   }[];
+  /** The rules for the traffic between this host's site and its uplinks. src/desired-state sets the `interfaces`. */
+  readonly uplink?: {
+    readonly outbound: AccessPolicy;
+    readonly inbound: AccessPolicy;
+    readonly interfaces: readonly string[];
+  };
 }
 
 /** The ways on which a packet leaves this host if no specific route takes it. */

@@ -7,6 +7,7 @@ import type { Fate } from '../../src/vocabulary/effect.ts';
 import { type RuleBox, targetsOf, withSources } from '../access/boxes.ts';
 import { divide, type EntryPolicy, entryPolicy } from '../access/entry.ts';
 import { type AccessPolicy, type PolicyInput, type PolicyRule, policyOf } from '../access/policy.ts';
+import { uplinkPolicy } from '../access/uplink.ts';
 import type { Region } from './region.ts';
 
 export interface NumberedRule extends AccessTerms {
@@ -17,17 +18,27 @@ export interface NumberedRule extends AccessTerms {
 
 export interface EntryAccess extends EntryPolicy {
   readonly site: string | undefined;
+  /** For the flows that leave on the site's own uplink. */
+  readonly uplink?: EntryPolicy | undefined;
   numberOf(key: string): number | null;
 }
 
 /** Undefined for every entry if there is no rule. */
 export function accessAt(input: PolicyInput & { readonly rules: readonly NumberedRule[] }) {
   const policy = policyOf(input);
+  const enforced = { ...input, rules: input.rules.filter(({ log_only }) => !log_only) };
   const numbers = new Map(input.rules.map(({ key, id }: NumberedRule) => [key, id]));
   return (entry: PeerId): EntryAccess | undefined => {
     if (policy.rules.length === 0) return undefined;
     const site = input.sites.all.find(({ gateways }) => gateways.includes(entry))?.id;
-    return { ...entryPolicy(policy, input.sites, site), site, numberOf: (key) => numbers.get(key) ?? null };
+    const outbound = uplinkPolicy(enforced, site)?.outbound;
+    const uplink = outbound && entryPolicy({ ...outbound, listed: policy.listed }, input.sites, site);
+    return {
+      ...entryPolicy(policy, input.sites, site),
+      site,
+      uplink,
+      numberOf: (key) => numbers.get(key) ?? null,
+    };
   };
 }
 
@@ -61,8 +72,9 @@ export function* underRules(
   region: Region,
   fate: Fate,
 ): Work<readonly (readonly [Region, Fate])[]> {
-  if (access === undefined || fate.hops.length === 0) return [[region, fate]];
-  const parts = yield* divide(access, region);
+  const rules = fate.hops.length > 0 ? access : fate.outcome === 'refused' ? undefined : access?.uplink;
+  if (access === undefined || rules === undefined) return [[region, fate]];
+  const parts = yield* divide(rules, region);
   if (parts.every(({ rule }) => rule?.action !== 'deny')) return [[region, fate]];
   return parts.map(({ region: part, rule }) => {
     if (rule?.action !== 'deny') return [part, fate];

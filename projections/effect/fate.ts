@@ -15,6 +15,7 @@ const isGuarded = ({ hops }: Fate): boolean => hops.every(({ on_failure }) => on
 /** Undefined if the fates are alike. Another service to the same exit makes no difference. */
 export function kindOf(before: Fate, after: Fate): EffectKind | undefined {
   if (after.outcome === 'refused') return before.outcome === 'refused' ? undefined : 'refused';
+  if (after.outcome === 'direct' && before.denied_by && before.hops.length === 0) return 'allowed';
   if (after.outcome === 'direct') return before.outcome === 'direct' ? undefined : 'unencrypted';
   if (before.outcome === 'direct') return 'carried';
   const [was, is] = [pathOf(before), pathOf(after)];

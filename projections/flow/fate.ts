@@ -86,6 +86,9 @@ export function* fateOf(
   via?: PeerId,
 ): Work<FlowFate> {
   const { winner, blocked } = known ?? (yield* lookUpRoute(views, entry, traffic, networks));
+  const access =
+    via && !winner ? undefined : lookUpAccess(views, via ?? entry, traffic, winner !== undefined);
+  if (access?.denied) return denied(access.rule ? denialText(access.rule) : 'denied by an access rule');
   if (winner === undefined)
     return blocked
       ? { outcome: 'denied', text: blockedText(blocked), needs: [] }
@@ -95,8 +98,6 @@ export function* fateOf(
           needs: [],
         };
   const { service, route } = winner;
-  const access = lookUpAccess(views, via ?? entry, traffic);
-  if (access?.denied) return denied(access.rule ? denialText(access.rule) : 'denied by an access rule');
   const exits = exitsOf(views, service);
   const [exit] = exits;
   if (exit === undefined)

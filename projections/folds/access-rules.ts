@@ -1,6 +1,8 @@
+import { addsRule, endsRule } from '../../events/access-rules.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent } from '../../events/envelope.ts';
-import type { AccessTerms } from '../../src/vocabulary/access.ts';
+import { type AccessTerms, hasExpired } from '../../src/vocabulary/access.ts';
+import { memoLast } from '../desired/memo.ts';
 import type { AccessNumbers, AccessRuleView } from '../views.ts';
 import { numberClass, RANK_STEP } from './routes.ts';
 import { compareStamps, type Stamp, timeOf } from './stamp.ts';
@@ -8,7 +10,7 @@ import { compareStamps, type Stamp, timeOf } from './stamp.ts';
 interface Added {
   readonly key: string;
   readonly stamp: Stamp;
-  readonly data: EventData['access.rule_added'];
+  readonly data: EventData['access.extended_rule_added'];
 }
 
 const oldestFirst = (a: Added, b: Added): number => compareStamps(a.stamp, b.stamp);
@@ -20,12 +22,35 @@ export class AccessRules implements AccessNumbers {
   /** The rules that proposed each number, oldest first. Deleted ones stay, so that a number is never used again. */
   readonly #proposals = new Map<number, readonly Added[]>();
   #next = 1;
+  /** The time that `endRules` was given last. A fold of the past has none, and ends a rule with its event. */
+  #now = 0;
+  #stored: readonly AccessRuleView[] | undefined;
   #list: readonly AccessRuleView[] | undefined;
 
   apply(event: AnyEvent, stamp: Stamp): void {
-    if (event.type === 'access.rule_added') this.#add({ key: event.entity, stamp, data: event.data });
-    if (event.type === 'access.rule_deleted') this.#deleted.add(event.entity);
-    this.#list = undefined;
+    if (addsRule(event)) this.#add({ key: event.entity, stamp, data: event.data });
+    if (endsRule(event)) this.#deleted.add(event.entity);
+    [this.#stored, this.#list] = [undefined, undefined];
+  }
+
+  /** Leaves the rules that have expired by now out of the list. True if that changes it. */
+  endRules(now: number): boolean {
+    const differs = this.expiring().some((rule) => hasExpired(rule, now) !== hasExpired(rule, this.#now));
+    this.#now = now;
+    if (differs) this.#list = undefined;
+    return differs;
+  }
+
+  expiring(): readonly AccessRuleView[] {
+    return this.#expiringOf(this.#all());
+  }
+  readonly #expiringOf = memoLast((all: readonly AccessRuleView[]) =>
+    all.filter(({ expires_at }) => expires_at !== undefined),
+  );
+
+  #all(): readonly AccessRuleView[] {
+    this.#stored ??= [...this.#added.values()].sort(oldestFirst).flatMap(({ key }) => this.get(key) ?? []);
+    return this.#stored;
   }
 
   /** If a malformed history adds one key twice, the earlier event counts. */
@@ -62,15 +87,19 @@ export class AccessRules implements AccessNumbers {
   }
 
   get(key: string): AccessRuleView | undefined {
+    return this.#deleted.has(key) ? undefined : this.addedAs(key);
+  }
+
+  addedAs(key: string): AccessRuleView | undefined {
     const rule = this.#added.get(key);
-    if (rule === undefined || this.#deleted.has(key)) return undefined;
+    if (rule === undefined) return undefined;
     const { number: _, reason, ...terms } = rule.data;
     const id = this.numberOf(key) as number;
     return { key, id, ...(terms as AccessTerms), reason, created_at: timeOf(rule.stamp.hlc) };
   }
 
   list(): readonly AccessRuleView[] {
-    this.#list ??= [...this.#added.values()].sort(oldestFirst).flatMap(({ key }) => this.get(key) ?? []);
+    this.#list ??= this.#all().filter((rule) => !hasExpired(rule, this.#now));
     return this.#list;
   }
 

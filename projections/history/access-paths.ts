@@ -1,8 +1,9 @@
 /** The access rules in the history of a network: the ones that concern it, and the access that they leave of a route. */
 
+import { addsRule, RULE_ADDED } from '../../events/access-rules.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import type { Work } from '../../src/scheduling/slices.ts';
-import { isAccessGroup } from '../../src/vocabulary/access.ts';
+import { groupNameOf, isAccessGroup } from '../../src/vocabulary/access.ts';
 import type { Cidr, ServiceId } from '../../src/vocabulary/brand.ts';
 import { bitsOf, cidrOfBits } from '../../src/vocabulary/net/cidr.ts';
 import { type Choice, choiceOf, destinationOf, overlaps } from '../../src/vocabulary/net/route-choice.ts';
@@ -21,17 +22,14 @@ export function* rulesAbout(
   sites: ReadonlySet<string>,
 ): Work<ReadonlySet<string>> {
   const isNear = (end: string): boolean => {
+    if (groupNameOf(end)) return sites.size > 0;
     if (!isAccessGroup(end)) return end.includes('/') ? overlaps(end, network) : sites.has(end);
     return end === 'all' || (end === 'branches' ? sites.size > 0 : !isPrivate(network));
   };
   const keys = new Set<string>();
-  for (const page of log.pages({ types: ['access.rule_added'] })) {
-    for (const { type, entity, data } of page)
-      if (
-        type === 'access.rule_added' &&
-        (data.to.some(isNear) || data.from.some((end) => end !== 'all' && isNear(end)))
-      )
-        keys.add(entity);
+  for (const page of log.pages({ types: RULE_ADDED })) {
+    for (const { entity, data } of page.filter(addsRule))
+      if (data.to.some(isNear) || data.from.some((end) => end !== 'all' && isNear(end))) keys.add(entity);
     yield;
   }
   return keys;

@@ -1,6 +1,7 @@
 /** The life of a thing or a network: its events in the order of time, each with the values it replaced. */
 
 import ipaddr from 'ipaddr.js';
+import { RULE_ADDED } from '../../events/access-rules.ts';
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
 import { reasonOf } from '../../events/explanation.ts';
 import { isChecked, typeOf } from '../../events/gate/gate.ts';
@@ -147,8 +148,7 @@ export const eventAt = (log: History, position: number): StoredEvent | undefined
   log.stored({ after: (position - 1) as Position, limit: 1 }).next().value?.[0];
 
 export function withAuthor(log: History, nameOf: NameOf, rule: ShownRule): AuthoredRule {
-  const [event] =
-    rule.id === null ? [] : log.read({ entity: rule.key, types: ['access.rule_added'], limit: 1 });
+  const [event] = rule.id === null ? [] : log.read({ entity: rule.key, types: RULE_ADDED, limit: 1 });
   return { ...rule, added: event ? lifeEvent(log, event, nameOf) : null };
 }
 

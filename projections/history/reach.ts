@@ -1,8 +1,11 @@
 /** Who reaches whom in one state, by site. A host without a site is a site of its own. Pure. */
+
 import type { Work } from '../../src/scheduling/slices.ts';
+import { groupNameOf } from '../../src/vocabulary/access.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { destinationOf, isNarrowed, isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { INTERNET } from '../../src/vocabulary/sites.ts';
+import { endsIn } from '../access/ends.ts';
 import { accessPolicy } from '../access/policy.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import { isCarried } from '../desired/relevant.ts';
@@ -46,6 +49,7 @@ export function* matrixOf(views: Views): Work<Matrix> {
   );
   const named = new Set<unknown>([
     ...[layout?.hub_id, layout?.standby_hub_id, ...ends],
+    ...sites.flatMap(({ id, counts_as }) => (counts_as ? id : [])),
     ...services.flatMap((one) =>
       one.connects ? [] : [siteOf.get(one.source_peer_id), siteOf.get(one.target_peer_id)],
     ),
@@ -55,7 +59,7 @@ export function* matrixOf(views: Views): Work<Matrix> {
     ]),
   ]);
   const cidrs = [
-    ...ends.filter((end) => end.includes('/')),
+    ...endsIn(views.sites()).networksOf(ends.filter((end) => end.includes('/') || groupNameOf(end))),
     ...own.flatMap(({ dest_cidr }) => dest_cidr ?? []),
   ];
   const isAlike = ({ id, networks }: (typeof places)[number]): boolean =>

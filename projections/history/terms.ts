@@ -76,6 +76,13 @@ const endsRoutes = ({ type, data }: StoredEvent): boolean =>
   type === 'service.deleted' ||
   (type === 'service.updated' && ['source_peer_id', 'target_peer_id'].some((end) => end in Object(data)));
 
+/** The event that records an expiry may be late or missing. */
+function endingOnTime(term: Terms['rules'][number]): Terms['rules'][number] {
+  const { endedBy: _, ...rest } = term;
+  const end = Date.parse(term.value.expires_at ?? '');
+  return end <= term.until ? { ...rest, until: Math.max(term.from, end) } : term;
+}
+
 export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
   type Tracked<Name extends Exclude<keyof Terms, 'fold'>> = Terms[Name][number]['value'];
   const fold = new Fold(log.claims());
@@ -154,11 +161,11 @@ export function termsIn(log: Pick<LogReader, 'stored' | 'claims'>): Terms {
     fold.apply(event);
     if (entity.startsWith('rte_')) touched.set(entity as RouteKey, event);
     if (OF_SITES.test(type) || (type === 'service.connection_set' && ofSites === undefined)) ofSites = event;
-    if (type.startsWith('access.rule_')) followRule(event);
+    if (type.startsWith('access.')) followRule(event);
   }
   endRequest();
   return {
     ...{ sites: sites.all, hosts: hosts.all, networks: networks.all },
-    ...{ routes: routes.all, rules: rules.all, fold },
+    ...{ routes: routes.all, rules: rules.all.map(endingOnTime), fold },
   };
 }

@@ -1,6 +1,8 @@
 /** The roles of the sites: the hub, its standby, and the branches with a direct link. Pure. */
+
+import type { AccessTerms } from '../../src/vocabulary/access.ts';
 import type { SiteId } from '../../src/vocabulary/brand.ts';
-import type { SiteLayout } from '../views.ts';
+import type { SiteLayout, SiteView } from '../views.ts';
 
 export const pairKey = (sites: readonly string[]): string => sites.toSorted().join(' ');
 
@@ -33,3 +35,26 @@ export const linkedWith = (layout: Pick<SiteLayout, 'links'> | null | undefined,
   (layout?.links ?? []).flatMap((pair) =>
     pair.includes(site as SiteId) ? pair.filter((id) => id !== site) : [],
   );
+
+type Counted = Pick<SiteView, 'id' | 'counts_as'>;
+
+/** Whether `branches` in an access rule includes the site. */
+export const countsAsBranch = (hub: string | undefined, { id, counts_as = 'auto' }: Counted): boolean =>
+  counts_as === 'auto' ? id !== hub : counts_as === 'branch';
+
+/** The value of `counts_as` that keeps the site in `branches`, or out of it, when the hub moves. */
+export function countedAfterMove(
+  site: Counted,
+  from: string,
+  to: string,
+): NonNullable<SiteView['counts_as']> {
+  const isBranch = countsAsBranch(from, site);
+  return isBranch === (site.id !== to) ? 'auto' : isBranch ? 'branch' : 'head-office';
+}
+
+/** Whether any verdict depends on which sites are branches. */
+export const tellsBranches = (
+  reach: string | null | undefined,
+  rules: readonly Pick<AccessTerms, 'from' | 'to'>[],
+): boolean =>
+  reach === 'hub' || rules.some(({ from, to }) => from.includes('branches') || to.includes('branches'));

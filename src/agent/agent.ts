@@ -25,6 +25,7 @@ import { wirePaths } from './paths.ts';
 import { wirePeering } from './peering.ts';
 import type { Platform } from './platform.ts';
 import { createRetirement } from './retirement.ts';
+import { createRuleExpiry } from './rule-expiry.ts';
 import { createRunRecord } from './run-record.ts';
 import { createSafeDefaults } from './safe-defaults.ts';
 import { wireSilences } from './silences.ts';
@@ -94,7 +95,7 @@ async function assemble(
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
-  const measurements = measuring.start(engines, () => enforcement.classes());
+  const measurements = measuring.start(engines, () => enforcement.firewall());
   const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.freshTo(exit));
   const decisions = wireDecisions(core, peering, enforcement);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
@@ -161,6 +162,7 @@ async function assemble(
     await undo.start('watch of the pair', pair);
     await undo.start('safe defaults', createSafeDefaults(core, api.ownChanges.makeSafe));
     await undo.start('retirement of stored connections', createRetirement(core, decisions.executor));
+    await undo.start('expiry of access rules', createRuleExpiry(core, decisions.executor));
     conditions.start();
     logger.info({ version, peer_id: identity.peerId, port }, 'the agent is running');
   } catch (error) {

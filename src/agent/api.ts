@@ -146,6 +146,7 @@ export function wireApi(
       interfaces,
       masquerades,
       internetExit,
+      areFlowsHidden: () => core.kernel.flows.areHidden?.() === true,
       closedFirewall,
       coveringRoutes,
       takenNetworks,

@@ -238,6 +238,7 @@ export function wireEnforcement(
     takenNetworks: networkRecord.taken,
     hub: desired.hub,
     classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
+    firewall: () => desired.catchUp().then(() => desired.part('firewall')),
     async start(): Promise<void> {
       undo.add('inner networks', inner.saved);
       await undo.start('picture of the host', picture);

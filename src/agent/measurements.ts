@@ -2,15 +2,17 @@
 
 import { join } from 'node:path';
 import { listedKeys } from '../../projections/access/listing.ts';
-import type { RouteClass } from '../../projections/desired/contract.ts';
+import type { DesiredFirewall } from '../../projections/desired/contract.ts';
 import { findRoute } from '../../projections/desired/find-route.ts';
+import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { otherBranch, tableOf } from '../../projections/sites/table.ts';
 import type { TproxyConfig, TproxyService } from '../engines/tproxy/contract.ts';
 import { createAccessCounts } from '../measurements/access/counts.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
 import { createMeasurements } from '../measurements/measurements.ts';
-import type { RouteKey, ServiceId } from '../vocabulary/brand.ts';
+import { findLoggedFlows } from '../reconcilers/firewall/flow-verdicts.ts';
+import type { Cidr, RouteKey, ServiceId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
@@ -21,7 +23,7 @@ export function wireMeasurements(core: Core) {
   undo.add('measurements', () => stop());
 
   return {
-    start({ engine, counts }: Engines, classes: () => Promise<readonly RouteClass[]>): Measurements {
+    start({ engine, counts }: Engines, firewall: () => Promise<DesiredFirewall>): Measurements {
       // This run has not recorded its own start yet.
       const [[lastStart] = []] = log.pages(
         { types: ['agent.started'], stream: 'local', limit: 1 },
@@ -34,6 +36,15 @@ export function wireMeasurements(core: Core) {
           new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]),
       );
       const keys = () => listedKeys(views);
+      let searched = '';
+      async function takeRunning() {
+        const logging = views.accessRules().flatMap(({ key, log_only }) => (log_only ? key : []));
+        const added = logging.filter((key) => !searched.includes(key));
+        if (added.length === 0) return [];
+        const found = await findLoggedFlows(kernel, await firewall());
+        searched = logging.join();
+        return found.filter(({ key }) => added.includes(key));
+      }
       const measurements = createMeasurements(
         {
           path: join(settings.dataDir, 'measurements.db'),
@@ -47,14 +58,18 @@ export function wireMeasurements(core: Core) {
           relay: { stats: engine.counters },
           endOf: (id) => endsOf(engine.configured()).get(id),
           async routeFinder() {
-            const now = await classes();
+            const { classes: now } = await firewall();
             return (client, server, traffic) => findRoute(now, client, server, traffic);
           },
           farSiteOf: (cidr) =>
             otherBranch(views, core.identity.peerId, tableOf(views.sites()).ownerOf(cidr)?.id),
           isLive: (key) =>
             (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
-          access: { keys, take: createAccessCounts({ clock, nft: kernel.nft, relay: engine, keys }) },
+          access: {
+            keys,
+            take: createAccessCounts({ clock, nft: kernel.nft, relay: engine, keys, takeRunning }),
+            isKnown: (client) => tableOf(views.sites()).siteAround(hostCidr(client) as Cidr) !== undefined,
+          },
           lastStart: lastStart && log.recordedAt(lastStart.position),
           freeBytes: () => platform.freeBytes(settings.dataDir),
         },

@@ -150,7 +150,7 @@ export function factsOf(context: ApiContext): Facts {
         : { holder: lock.holder, purpose: lock.purpose, expiresAt: isoTime(lock.expires_at_ms) },
     guard: context.guardFacts(),
     ...(context.internetExit && { internetExit: context.internetExit.facts() }),
-    access: accessFacts(views),
+    access: accessFacts(views, context.areFlowsHidden?.()),
     deviations,
     routeGaps: routeGapsAt(views, { id: identity.peerId, networks: context.networks(), deviations }),
     siteFacts,

@@ -1,3 +1,4 @@
+import { addsRule } from '../../events/access-rules.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { isInternetRoute } from '../../projections/sites/connections.ts';
 import { connectionsIn, takesWholeSite } from '../../projections/sites/stored-connections.ts';
@@ -7,6 +8,7 @@ import type { Work } from '../scheduling/slices.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { ALL_SITES } from '../vocabulary/sites.ts';
+import { requireEffect } from './access/idle.ts';
 import { decideAddRule, decideDeleteRule } from './access/rules.ts';
 import type { RuleSettings } from './access/terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -92,6 +94,15 @@ export function* decideChanges(
   yield* deciding(transaction, 0, first);
   if (end > 0) yield* changingSites(transaction, context, (inner) => deciding(inner, first, end));
   yield* deciding(transaction, end, changes.length);
+  const added = new Set(transaction.events.filter(addsRule).map(({ entity }) => entity));
+  // The deletion of a site rewrites rules, and must not fail for that.
+  for (const rule of changes.some(({ kind }) => kind === 'delete_site')
+    ? []
+    : transaction.views.accessRules())
+    if (added.has(rule.key)) {
+      requireEffect(transaction.views, rule, true);
+      yield;
+    }
   return { events: transaction.events, result: null };
 }
 

@@ -30,8 +30,10 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
     case 'site.layout_set':
       return { right: 'branches', isTaken: event.data.branches_reach === 'hub' };
     case 'access.rule_added':
-      return { right: 'access', isTaken: event.data.action === 'deny' };
+    case 'access.extended_rule_added':
+      return { right: 'access', isTaken: event.data.action !== 'allow' };
     case 'access.rule_deleted':
+    case 'access.extended_rule_deleted':
       return { right: 'access', isTaken: event.data.action === 'allow' };
     case 'peer.updated':
       return event.data.api_access && { right: 'api', isTaken: event.data.api_access === 'internal' };

@@ -1,3 +1,4 @@
+import { addsRule } from '../../events/access-rules.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
@@ -260,7 +261,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
   function stageRule(event: AnyNewEvent): void {
     const others = (accessRules ?? base.accessRules()).filter(({ key }) => key !== event.entity);
     accessRules = others;
-    if (event.type !== 'access.rule_added') return;
+    if (!addsRule(event)) return;
     const { number, ...rule } = event.data;
     accessRules = [...others, { key: event.entity, id: number, ...rule, created_at: '' } as AccessRuleView];
     nextRule = number + 1;
@@ -309,6 +310,8 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       sites,
       accessRules: () => accessRules ?? base.accessRules(),
       accessNumbers: () => ({
+        addedAs: (key) => base.accessNumbers().addedAs(key),
+        expiring: () => base.accessNumbers().expiring(),
         next: nextRule ?? base.accessNumbers().next,
         numberOf: (key) => base.accessNumbers().numberOf(key),
         meaningsOf: (number) => base.accessNumbers().meaningsOf(number),

@@ -10,6 +10,7 @@ const TONES: Readonly<Record<EffectKind, string>> = {
   refused: 'removed',
   moved: 'changed',
   carried: 'added',
+  allowed: 'added',
   failover: 'changed',
 };
 

@@ -1,6 +1,7 @@
 /** The commands that undo a change. The console only shows them. */
 
 import { shellWord } from '../../cli/output/shell-word.ts';
+import { ACCESS_ACTIONS } from '../vocabulary/access.ts';
 import { PEER_SETTINGS } from '../vocabulary/peer-settings.ts';
 import { addedOfRoute, ROUTE_SETTINGS } from '../vocabulary/route-settings.ts';
 import { SETTINGS } from '../vocabulary/service-settings.ts';
@@ -114,7 +115,15 @@ function undoRule({ id, before }: Change): readonly string[] {
   const flags = ['from', 'to', 'protocol', 'ports'].flatMap((name) =>
     before[name] ? flag(name, before[name]) : [],
   );
-  return [`access ${before.action === 'allow' ? 'allow' : 'deny'}`, ...flags];
+  const action = ACCESS_ACTIONS.find((one) => one === before.action) ?? 'deny';
+  const { log_only, expires_at } = before;
+  if (expires_at && Date.parse(String(expires_at)) <= Date.now()) return [];
+  return [
+    `access ${action}`,
+    ...flags,
+    ...(log_only ? ['--log-only'] : []),
+    ...(expires_at ? [flag('expires', expires_at)] : []),
+  ];
 }
 
 const UNDO: Readonly<Record<string, typeof undoPeer>> = {

@@ -20,6 +20,8 @@ export interface Circumstances {
   readonly detours: Detours;
   readonly inner: readonly (InnerNetwork & Partial<Pick<KnownNetwork, 'interface' | 'outside'>>)[];
   readonly protection?: Protection | undefined;
+  /** The interfaces with a default route, if an access rule needs them. */
+  readonly uplinks?: readonly string[] | undefined;
   readonly queued?: Queued;
   readonly clientNetworks?: readonly Cidr[] | undefined;
 }
@@ -89,8 +91,13 @@ export const ADJUST: {
   interfaces: (configured, { stopped }) => (stopped ? [] : configured('interfaces')),
 
   firewall(configured, now) {
-    const { stopped, detours, inner, protection } = now;
-    const firewall = { ...withInner(configured('firewall'), inner), ...(protection && { protection }) };
+    const { stopped, detours, inner, protection, uplinks: interfaces = [] } = now;
+    const { access } = configured('firewall');
+    const firewall = {
+      ...withInner(configured('firewall'), inner),
+      ...(protection && { protection }),
+      ...(access?.uplink && { access: { ...access, uplink: { ...access.uplink, interfaces } } }),
+    };
     if (stopped) return { ...firewall, guard_only: true };
     const [{ entries }, iptun] = [configured('tproxy'), ADJUST.iptun(configured, now)];
     const services = withTunnels(firewall.services, entries, iptun, firewall.applies_forward_rules === true);

@@ -88,6 +88,7 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
 export function createDesired(deps: DesiredDeps): Desired {
   const { projections, detours, isClone, networks, guarded } = deps;
   const protectionFor = memoLast(protectionOf);
+  const restrictsUplink = (): boolean => projections.desired('firewall').access?.uplink !== undefined;
   const covering = new CoveringRoutes();
   const routes = routesWork(deps, covering);
 
@@ -108,6 +109,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         inner: readonly InnerNetwork[],
         protection: Protection | undefined,
         queued: Queued,
+        uplinks: readonly string[] | undefined,
       ) => {
         const part = ADJUST[name]((other) => projections.desired(other), {
           stopped,
@@ -115,6 +117,7 @@ export function createDesired(deps: DesiredDeps): Desired {
           inner,
           protection,
           queued,
+          uplinks,
           clientNetworks: projections.views.peers.get(projections.localPeer)?.client_networks as
             | readonly Cidr[]
             | undefined,
@@ -138,6 +141,7 @@ export function createDesired(deps: DesiredDeps): Desired {
           ? protectionFor(guarded.networks.current(), guarded.defaults.current())
           : undefined,
         deps.queued?.current(),
+        name === 'firewall' && restrictsUplink() ? guarded?.defaults.current().interfaces : undefined,
       );
   }
 
@@ -199,7 +203,7 @@ export function createDesired(deps: DesiredDeps): Desired {
         deps.inner?.onChanged(() => listener('firewall')),
         guarded?.networks.onChanged(() => listener('firewall')),
         guarded?.defaults.onChanged(
-          () => guarded.networks.current().blocked.length > 0 && listener('firewall'),
+          () => (guarded.networks.current().blocked.length > 0 || restrictsUplink()) && listener('firewall'),
         ),
         deps.queued?.onChanged(allChanged),
         isClone?.onChanged(allChanged),

@@ -730,6 +730,8 @@ export interface PairFacts {
 }
 
 export interface AccessFacts {
+  /** The cluster has rules, and this kernel lacks nf_conntrack_netlink. */
+  readonly endsNoFlows?: true;
   /** Each `deny` that denies nothing, with the numbers of the `allow` rules that cancel it. */
   readonly cancelled: readonly {
     readonly id: number;

@@ -478,6 +478,8 @@ export type FlowFilter =
 export interface Flows {
   /** None where the kernel does not show what it tracks. */
   find(isChosen: (flow: TrackedFlow) => boolean, among?: FlowFilter): Promise<readonly TrackedFlow[]>;
+  /** The last search found that the kernel does not show them. */
+  areHidden?(): boolean;
   /** Until its next packet. A flow that has ended is no error. */
   setTimeout(flow: TrackedFlow, seconds: number): Promise<void>;
   /**

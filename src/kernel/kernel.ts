@@ -128,6 +128,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
   const flows: Flows = {
     find: (...choice) => withConntrack((opened) => opened.find(...choice)),
     forget: (...choice) => withConntrack((opened) => opened.forget(...choice)),
+    areHidden: () => conntrack?.areHidden?.() === true,
     remove: (found) => withConntrack((opened) => opened.remove(found)),
     setTimeout: (flow, seconds) => withConntrack((opened) => opened.setTimeout(flow, seconds)),
   };

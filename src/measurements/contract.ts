@@ -2,6 +2,7 @@
  * Measurements of this host's traffic. They are no events: they live in a file of their own, and never reach the log or a peer.
  * `counts/` collects the bytes from the engines and the kernel.
  */
+
 import type { Static } from 'typebox';
 import type { LoadCounts } from '../../events/call-loss.ts';
 import type { ClientsNow, Measurement, Usage } from '../api/schemas/measurements.ts';
@@ -9,6 +10,7 @@ import type { TrafficSamples } from '../api/schemas/timeline.ts';
 import type { Throughput } from '../api/schemas/traffic.ts';
 import type { Work } from '../scheduling/slices.ts';
 import type { RouteUsage } from '../vocabulary/effect.ts';
+import type { LogRow } from './access/refusals.ts';
 
 export type Side = 'entry' | 'exit';
 
@@ -134,6 +136,8 @@ export interface Measurements {
   ratesAt(time: number): Work<(id: string) => number | null>;
   /** The use of each route of a service that enters here. A route counts from `since`, when this host got its present form. */
   routeUsage(serviceId: string): (key: string, since: number) => RouteUsage;
+  /** The connections that access rules have refused on this host, or would have. */
+  accessLog(): Promise<readonly LogRow[]>;
   /** The access rules that have decided a connection on this host. `last` is in milliseconds since the epoch. */
   accessUses(): Promise<
     readonly { readonly key: string; readonly connections: number; readonly last: number }[]

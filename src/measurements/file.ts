@@ -40,6 +40,7 @@ PRAGMA user_version = ${FORMAT};
 /** For the ledgers of routes and access rules. An older agent ignores them, so the format stays. */
 const LEDGER_TABLES = `
 CREATE TABLE IF NOT EXISTS access_uses (key TEXT PRIMARY KEY, connections INTEGER NOT NULL, last INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS access_log (id INTEGER PRIMARY KEY, rows TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS route_uses (key TEXT PRIMARY KEY, last INTEGER NOT NULL, days TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS route_spans (since INTEGER PRIMARY KEY, until INTEGER NOT NULL);
 `;

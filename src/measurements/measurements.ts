@@ -27,7 +27,7 @@ export function createMeasurements(
 ): Measurements & { start(): Promise<void>; read(): Promise<void>; stop(): Promise<void> } {
   const { clientDays } = options;
   const ledger = createLedger(deps);
-  const access = createAccessLedger(deps);
+  const access = createAccessLedger(deps, clientDays);
   const store = createStore(options, {
     ...deps,
     onSave(file, all, isIdle) {
@@ -90,6 +90,7 @@ export function createMeasurements(
     series: (id, period, farSite) => seriesOf(sources(), id, period, farSite),
     ratesAt: (time) => ratesAt(sources(), time),
     accessUses: () => access.uses(store.reading),
+    accessLog: () => access.log(store.reading),
     routeUsage: (serviceId) => ledger.usageOf(serviceId, store.reading, recorder.present()),
   };
 }

@@ -12,7 +12,7 @@ export const toTproxyAccess = (access: DesiredAccess | undefined): TproxyAccess 
     digest: sha256(JSON.stringify(access)),
     listed: rangesOf(access.listed),
     rules: access.rules
-      .filter(({ protocol }) => (protocol ?? 'tcp') === 'tcp')
+      .filter(({ protocol, isLogOnly }) => !isLogOnly && (protocol ?? 'tcp') === 'tcp')
       .map(({ key, action, ports, sources, origins, destinations }) => ({
         counter: counterOf(key),
         denies: action === 'deny',

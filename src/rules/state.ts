@@ -167,7 +167,15 @@ export const TIMED_SETS = {
   /** Counts of the packets that came unencrypted in place of carried ones. `doctor` names an interface for this long. */
   spoofed: ['guard', 10 * MINUTE, 'spoofed', 'agent', 256],
   /** Counts of the connections that each access rule has decided. */
-  access: ['guard', 10 * MINUTE, 'access_denied access_listed_client access_other_client access_other_own', 'agent'],
+  access: ['guard', 10 * MINUTE, 'access_denied access_*bound access_listed_client access_log* access_other_client access_other_own', 'agent'],
+  /** The client, server and traffic of the refused connections that the access log names. */
+  logged: ['guard', MINUTE, 'access_log*', 'access_log*', 16_384],
+  /** Limits the rate at which one client adds keys to that set. */
+  log_rates: ['guard', MINUTE, 'access_log*', '', 16_384],
+  /** Counts of those connections, by rule. */
+  logged_flows: ['guard', MINUTE, 'access_log*', 'agent', 16_384],
+  /** Counts of the others, by rule and client. */
+  logged_clients: ['guard', MINUTE, 'access_log*', 'agent', 16_384],
   /** The packets that would open a flow again after its access was withdrawn. */
   withdrawn: ['guard', STREAM_MS, 'agent access_client access_own access_peer', 'agent access_client access_own access_peer', MAX_FLOWS],
   /** Counts of the packets to networks that have left a site. */

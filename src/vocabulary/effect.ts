@@ -6,9 +6,18 @@ import type { Protocol } from './net/route-choice.ts';
  * - `unencrypted`: it goes directly, or leaves a hub that carried it on.
  * - `unguarded`: it is still carried, but no longer with `reject` all the way.
  * - `moved`: it takes another exit.
+ * - `allowed`: an access rule no longer refuses it on its site's own uplink.
  * - `failover`: only its fallback exits, its `on_failure` or its use of standby uplinks differ.
  */
-export const EFFECT_KINDS = ['unencrypted', 'unguarded', 'refused', 'moved', 'carried', 'failover'] as const;
+export const EFFECT_KINDS = [
+  'unencrypted',
+  'unguarded',
+  'refused',
+  'moved',
+  'carried',
+  'allowed',
+  'failover',
+] as const;
 export type EffectKind = (typeof EFFECT_KINDS)[number];
 
 export interface Named {

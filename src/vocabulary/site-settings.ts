@@ -42,6 +42,23 @@ const ADDED = {
     help: "Where the site's clients reach the internet: on its own uplink, or through the hub.",
     since: '2.0.0',
   },
+  groups: {
+    kind: 'list',
+    default: [],
+    placeholder: 'NAME=CIDR,...',
+    title: 'Groups',
+    help: "Names for networks of the site, which access rules can use, such as tills=10.1.5.0/24; '' for none.",
+    since: '2.0.0',
+  },
+  counts_as: {
+    kind: 'choice',
+    choices: ['auto', 'branch', 'head-office'],
+    default: 'auto',
+    placeholder: 'ROLE',
+    title: 'Counts As',
+    help: "Whether 'branches' in an access rule includes the site. With auto, it does unless the site is the hub. A move of the hub sets it.",
+    since: '2.0.0',
+  },
 } as const satisfies Record<string, Description & Added>;
 
 type Added = Required<Pick<Description, 'title'>>;

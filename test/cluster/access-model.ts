@@ -3,7 +3,7 @@ import type { Plan, Plane, Workload } from './contract.ts';
 import { HUB, networksOf } from './plan.ts';
 
 export interface Rule {
-  readonly action: 'allow' | 'deny';
+  readonly action: 'allow' | 'deny' | 'block';
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly protocol?: Plane;
@@ -32,7 +32,7 @@ export function drawRule(
   const workload = pick(workloads);
   const { port } = workload;
   return {
-    action: pick(['deny', 'deny', 'allow'] as const),
+    action: pick(['deny', 'deny', 'allow', 'allow', 'block'] as const),
     from: pick(namesOf(plan, workload, 'from')),
     to: pick(namesOf(plan, workload, 'to')),
     ...pick([{}, {}, { protocol: 'tcp' }, { protocol: 'udp' }] as const),
@@ -40,7 +40,7 @@ export function drawRule(
   };
 }
 
-/** A connection passes unless a deny matches it and no allow does. */
+/** A block beats an allow, and an allow beats a deny. */
 export function isDenied(plan: Plan, rules: readonly Rule[], workload: Workload, plane: Plane): boolean {
   const matching = rules.filter((rule) => {
     const [first = 1, last = rule.ports ? first : 65_535] = rule.ports?.split('-').map(Number) ?? [];
@@ -53,5 +53,6 @@ export function isDenied(plan: Plan, rules: readonly Rule[], workload: Workload,
       workload.port <= last
     );
   });
-  return matching.length > 0 && matching.every(({ action }) => action === 'deny');
+  const has = (wanted: Rule['action']) => matching.some(({ action }) => action === wanted);
+  return has('block') || (has('deny') && !has('allow'));
 }

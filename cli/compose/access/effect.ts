@@ -3,8 +3,9 @@
 import { accessAt } from '../../../projections/effect/access.ts';
 import type { Routing } from '../../../projections/effect/routing.ts';
 import { isInternetRoute } from '../../../projections/sites/connections.ts';
+import { countedAfterMove, tellsBranches } from '../../../projections/sites/layout.ts';
 import type { RouteView } from '../../../projections/views.ts';
-import type { PeerId } from '../../../src/vocabulary/brand.ts';
+import type { PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import { linksOf } from '../sites/spec.ts';
 import type { SiteSpec } from '../spec.ts';
@@ -41,4 +42,20 @@ export function withAccess(
   const entries = new Set(routing.map(({ entry }) => entry.id));
   const access = new Map([...entries].map((entry) => [entry, accessOf(entry as PeerId)]));
   return routing.map((one) => ({ ...one, access: access.get(one.entry.id) }));
+}
+
+/** When the agent moves the hub, it keeps both sites in `branches` or out of it. */
+export function withHubMoved(
+  before: readonly RuleSite[],
+  after: readonly RuleSite[],
+  rules: readonly PlannedRule[],
+): readonly RuleSite[] {
+  const [was, is] = [before, after].map((sites) => sites.find(({ hub }) => hub));
+  const [from, to = ''] = [was?.id, is?.id];
+  if (!from || !is || from === to || !tellsBranches(is.branches_reach, rules)) return after;
+  return after.map((site) =>
+    site === is || site.id === from
+      ? { ...site, counts_as: countedAfterMove({ ...site, id: (site.id ?? '') as SiteId }, from, to) }
+      : site,
+  );
 }

@@ -51,7 +51,11 @@ export interface AccessPlan {
   readonly warnings: readonly string[];
 }
 
-function wantedRules(sites: SitesView, { rules, optionalSites = [] }: AccessRequest) {
+function wantedRules(
+  sites: SitesView,
+  present: readonly RuleState[],
+  { rules, optionalSites = [] }: AccessRequest,
+) {
   const absent = optionalSites.filter((name) => !sites.all.some((site) => site.name === name));
   return rules.flatMap((rule) => {
     const [from = [], to = []] = [rule.from, rule.to].map((ends) =>
@@ -59,7 +63,8 @@ function wantedRules(sites: SitesView, { rules, optionalSites = [] }: AccessRequ
     );
     if (from.length === 0 || to.length === 0) return [];
     try {
-      return { ...requireTerms({ sites: () => sites }, { ...rule, from, to }), reason: rule.reason };
+      const terms = requireTerms({ sites: () => sites, accessRules: () => present }, { ...rule, from, to });
+      return { ...terms, reason: rule.reason };
     } catch (error) {
       if (!(error instanceof ArcticError)) throw error;
       throw configurationFailure(`cannot use the access rule '${ruleText(rule)}': ${error.message}`);
@@ -91,7 +96,9 @@ export function planAccess(
   const [before, sites] = [sitesFor(sitePlan.before), sitesFor(sitePlan.after)];
   const living = (ends: readonly AccessEnd[]) => livingEnds(before, ends);
   const keyOf = (rule: AccessTerms) => termsKey({ ...rule, from: living(rule.from), to: living(rule.to) });
-  const wanted = new Map((request ? wantedRules(sites, request) : []).map((rule) => [termsKey(rule), rule]));
+  const wanted = new Map(
+    (request ? wantedRules(sites, present, request) : []).map((rule) => [termsKey(rule), rule]),
+  );
   const unlisted = present.filter((rule) => !wanted.has(keyOf(rule)) && !request?.removable(rule));
   const held = Map.groupBy(present, keyOf);
   const after = [
@@ -121,14 +128,14 @@ export function planAccess(
     return {
       kind: 'access',
       action: replaced ? 'change' : 'add',
-      name: ruleText(spec),
+      name: ruleText({ ...spec, expires_at: rule.expires_at }),
       ...(replaced && { before: replaced }),
       after: spec,
       terms: termsKey(rule),
       fields: reasons.before === reasons.after ? [] : [reasons],
     };
   });
-  const left = unlisted.flatMap((rule) => (kept.has(termsKey(rule)) ? rule.id : []));
+  const left = unlisted.flatMap((rule) => (kept.has(termsKey(rule)) && !rule.expires_at ? rule.id : []));
   return {
     changes: [
       ...added,
@@ -145,7 +152,9 @@ export function planAccess(
     after,
     warnings:
       request && left.length > 0
-        ? [`a deny rule that is not in the file stays (--prune would delete it): ${ruleNumbersText(left)}`]
+        ? [
+            `a deny or block rule that is not in the file stays (--prune would delete it): ${ruleNumbersText(left)}`,
+          ]
         : [],
   };
 }

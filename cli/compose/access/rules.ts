@@ -1,6 +1,6 @@
 /** Checks the `access` section of a file, and reports each fault at its place. */
 
-import { looksLikeAddress, requireReason, requireTerms } from '../../../src/commands/access/terms.ts';
+import { requireReason, requireTerms } from '../../../src/commands/access/terms.ts';
 import {
   type AccessTerms,
   isAccessGroup,
@@ -8,6 +8,7 @@ import {
   termsKey,
 } from '../../../src/vocabulary/access.ts';
 import { ArcticError } from '../../../src/vocabulary/errors.ts';
+import { checkAddresses } from '../../../src/vocabulary/net/cidr.ts';
 import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { Placed } from '../reader.ts';
@@ -20,13 +21,17 @@ export interface ParsedRule {
   readonly to?: Placed<readonly string[]>;
   readonly protocol?: Placed<NonNullable<AccessTerms['protocol']>>;
   readonly ports?: Placed<readonly string[]>;
+  readonly log_only?: Placed<boolean>;
+  readonly expires?: Placed<string> | undefined;
   readonly reason?: Placed<string> | undefined;
 }
 
 /** A file without `sites` may name those of the cluster, which the plan checks. */
 function namedSites(rules: readonly ParsedRule[]): readonly RuleSite[] {
   const ends = new Set(rules.flatMap(({ from, to }) => [...(from?.value ?? []), ...(to?.value ?? [])]));
-  return [...ends].filter((end) => !isAccessGroup(end) && !looksLikeAddress(end)).map((name) => ({ name }));
+  return [...ends]
+    .filter((end) => !isAccessGroup(end) && checkAddresses(end) === undefined)
+    .map((name) => ({ name }));
 }
 
 export function checkAccess(
@@ -43,7 +48,15 @@ export function checkAccess(
     if (!action || !from || !to) return [];
     const given = { action: action.value, from: from.value, to: to.value, protocol: protocol?.value };
     try {
-      const terms = requireTerms({ sites: () => sites }, { ...given, ports: ports?.value.join() });
+      const terms = requireTerms(
+        { sites: () => sites },
+        {
+          ...given,
+          ports: ports?.value.join(),
+          log_only: rule.log_only?.value,
+          expires: rule.expires?.value,
+        },
+      );
       refuseTwice(
         seen,
         termsKey(terms),

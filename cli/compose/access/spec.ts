@@ -12,7 +12,7 @@ import { endText } from '../../../src/vocabulary/text/access-text.ts';
 import { literal } from '../interpolation.ts';
 import { viewOf } from '../sites/spec.ts';
 
-const ENDS = 'Sites, networks, addresses, all, branches or internet.';
+const ENDS = 'Sites, groups, networks, addresses, all, branches or internet.';
 
 export const RULE_KEYS = rowsOf({
   action: {
@@ -20,16 +20,21 @@ export const RULE_KEYS = rowsOf({
     choices: ACCESS_ACTIONS,
     default: null,
     required: true,
-    help: 'An allow rule overrides every deny rule.',
+    help: 'A block rule beats an allow rule, and that beats a deny rule.',
   },
   from: { kind: 'list', required: true, help: `The clients. ${ENDS}` },
   to: { kind: 'list', required: true, help: `The servers. ${ENDS}` },
   protocol: { kind: 'choice', choices: PROTOCOLS, default: null, help: 'Match only this protocol.' },
   ports: { kind: 'list', help: 'Match only these destination ports of TCP and UDP.' },
+  log_only: { kind: 'boolean', default: false, help: 'Refuse nothing, and log what the rule would refuse.' },
 });
 
 /** Sites are given by name. Without a `reason`, a rule keeps the one that it has. */
 export type RuleSpec = RuleSettings;
+
+/** A file or a rollback must not revive a rule that has ended. */
+export const unexpired = (rules: readonly RuleSpec[], now: number): readonly RuleSpec[] =>
+  rules.filter(({ expires }) => expires === undefined || Date.parse(expires) > now);
 
 export type RuleState = Pick<AccessRuleView, keyof AccessTerms | 'key' | 'id' | 'reason'>;
 
@@ -73,12 +78,15 @@ export function sitesFor(sites: readonly RuleSite[], peerId = (name: string) => 
 export function ruleSpecOf(sites: SitesView, rule: Omit<RuleState, 'key' | 'id'>): RuleSpec | undefined {
   const named = (ends: readonly AccessEnd[]) =>
     livingEnds(sites, ends).map((end) => sites.nameOf(end) ?? end);
-  const { action, protocol, ports, reason } = rule;
+  const { action, protocol, ports, reason, log_only, expires_at } = rule;
+  const limits = { ...(log_only && { log_only }), ...(expires_at && { expires: expires_at }) };
   const [from, to] = [named(rule.from), named(rule.to)];
-  return from.length === 0 || to.length === 0 ? undefined : { action, from, to, protocol, ports, reason };
+  return from.length === 0 || to.length === 0
+    ? undefined
+    : { action, from, to, protocol, ports, ...limits, reason };
 }
 
-export function ruleData({ action, from, to, protocol, ports, reason }: RuleSpec) {
+export function ruleData({ action, from, to, protocol, ports, log_only, expires, reason }: RuleSpec) {
   const list = <Item>(items: readonly Item[]) => (items.length === 1 ? items[0] : items);
   return {
     action,
@@ -88,6 +96,8 @@ export function ruleData({ action, from, to, protocol, ports, reason }: RuleSpec
     ...(ports && {
       ports: list(portRanges(ports).map(([first, last]) => (first === last ? first : `${first}-${last}`))),
     }),
+    ...(log_only && { log_only }),
+    ...(expires && { expires }),
     ...(reason && { reason: literal(reason) }),
   };
 }

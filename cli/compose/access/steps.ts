@@ -12,7 +12,7 @@ const stepsOf = ({ name, before, after }: AccessChange): readonly AccessStep[] =
 ];
 
 const givesAccess = ({ before, after }: AccessChange): boolean =>
-  after ? after.action === 'allow' : before?.action === 'deny';
+  after ? after.action === 'allow' : before?.action !== 'allow';
 
 /**
  * A rule is deleted before a site that it names, because the agent would rewrite it. The others follow the sites. Those that take

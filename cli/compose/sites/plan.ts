@@ -1,4 +1,5 @@
 /** Compares the wanted sites with those of the cluster. Pure. */
+import { membersAt } from '../../../projections/sites/groups.ts';
 import { SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SiteState } from '../cluster-state.ts';
@@ -122,7 +123,13 @@ export function planSites(
   const hasHub = wanted.some(({ hub }) => hub);
   const after = withPlaces(
     [
-      ...wanted.map((site) => ({ ...site, id: matched.get(site)?.id })),
+      ...wanted.map((site) => {
+        // The access rules need these, and a file that omits them keeps them.
+        const { id, groups, counts_as } = matched.get(site) ?? {};
+        const kept =
+          groups && membersAt({ networks: site.networks, groups }).map(({ name, cidr }) => `${name}=${cidr}`);
+        return { ...(kept && { groups: kept }), ...(counts_as && { counts_as }), ...site, id };
+      }),
       ...staying.map(({ standby_hub: _, links: __, ...site }) =>
         hasHub ? { ...site, hub: false, branches_reach: null } : site,
       ),

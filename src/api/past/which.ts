@@ -40,7 +40,8 @@ export function* judge(host: PeerId, { traffic, via, facts }: Flow, state: Views
   const entry = via ? host : entryOf(state, host, traffic.source, attached);
   const known = entry === host ? facts : NO_FACTS;
   const found = yield* lookUpRoute(state, entry, traffic, known.networks);
-  const access = found.winner && lookUpAccess(state, via ?? entry, traffic);
+  const access =
+    via && !found.winner ? undefined : lookUpAccess(state, via ?? entry, traffic, found.winner !== undefined);
   const fate = yield* fateOf(state, entry, traffic, known, found, via);
   const peer = state.peers.get(entry);
   const ends = {

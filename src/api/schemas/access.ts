@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { AccessActionField, AccessEndsField } from '../../../events/catalogue/access.ts';
+import { AccessActionField, AccessEndsField, AccessLimits } from '../../../events/catalogue/access.ts';
 import { MAX_REASON } from '../../../events/catalogue/change.ts';
 import { ProtocolField } from '../../../events/catalogue/route.ts';
 import { Nullable, strict, Time } from './fields.ts';
@@ -22,8 +22,20 @@ export const AccessRule = Type.Object(
     to_names: Names,
     protocol: Nullable(ProtocolField),
     ports: Ports,
+    ...AccessLimits,
     reason: Nullable(Type.String()),
     created_at: Nullable(Time),
+  },
+  strict,
+);
+export const AddedAccessRule = Type.Object(
+  {
+    ...AccessRule.properties,
+    overridden_by: Type.Optional(
+      Type.Array(Type.Integer(), {
+        description: 'Of a `deny`: the `allow` rules that keep a part of its traffic open.',
+      }),
+    ),
   },
   strict,
 );
@@ -45,9 +57,39 @@ export const AccessRuleWithUsage = Type.Object(
   strict,
 );
 
-const Ends = Type.Array(Type.String({ minLength: 1, maxLength: 64, examples: ['10.1.5.0/24'] }), {
+const Text = (maxLength: number) => Type.String({ maxLength });
+export const AccessLogEntry = Type.Object(
+  {
+    rule_key: Text(64),
+    rule_id: Nullable(Type.Integer({ minimum: 1 })),
+    rule: Type.With(Text(20_000), { description: 'The rule in words.' }),
+    log_only: Type.Boolean({ description: 'The connections passed, and the rule would have refused them.' }),
+    client: Text(45),
+    client_site: Nullable(Text(200)),
+    server: Nullable(Text(45), {
+      description: 'Null, like the protocol and the port, in the entry that counts the rest of a scan.',
+    }),
+    server_site: Nullable(Text(200)),
+    protocol: Nullable(Type.Integer(), { description: 'The number of the IP protocol.' }),
+    port: Nullable(Type.Integer()),
+    connections: Type.Integer({
+      minimum: 1,
+      description: 'Since `first_at`. Each refused datagram counts as one.',
+    }),
+    first_at: Time,
+    last_at: Time,
+    is_allowed_now: Type.Boolean({ description: 'No present rule refuses or logs this traffic.' }),
+  },
+  strict,
+);
+export const AccessLog = Type.Object(
+  { entries: Type.Array(AccessLogEntry, { description: 'The newest first.' }) },
+  strict,
+);
+
+const Ends = Type.Array(Type.String({ minLength: 1, maxLength: 200, examples: ['10.1.5.0/24'] }), {
   maxItems: 1_000,
-  description: 'Up to 64 sites by name or ID, networks, addresses, `all`, `branches` and `internet`.',
+  description: 'Up to 64 sites by name or ID, groups, networks, addresses, `all`, `branches` and `internet`.',
 });
 export const AccessRuleBody = Type.Object(
   {
@@ -56,6 +98,16 @@ export const AccessRuleBody = Type.Object(
     to: Ends,
     protocol: Type.Optional(Nullable(ProtocolField)),
     ports: Type.Optional(Ports),
+    log_only: Type.Optional(
+      Type.Boolean({ description: 'Refuse nothing, and log what the rule would refuse.' }),
+    ),
+    expires: Type.Optional(
+      Type.String({
+        maxLength: 64,
+        description: 'A time, which is UTC unless it has a zone, or a duration from now.',
+        examples: ['2h'],
+      }),
+    ),
     reason: Type.Optional(Nullable(Type.String({ maxLength: MAX_REASON }))),
   },
   strict,
@@ -65,4 +117,13 @@ export const AccessRuleName = Type.String({
   description: 'The number or the key of an access rule.',
   examples: ['1'],
 });
+export const NewAccessRuleBody = Type.Object(
+  {
+    ...AccessRuleBody.properties,
+    replaces: Type.Optional(
+      Type.With(AccessRuleName, { description: 'This rule is deleted in the same step.' }),
+    ),
+  },
+  strict,
+);
 export const AccessRuleParams = Type.Object({ id: AccessRuleName }, strict);

@@ -81,7 +81,7 @@ const FateChange = Type.Object(
   {
     kind: Type.Enum(EFFECT_KINDS, {
       description:
-        '`unguarded`: still carried, but no longer with `reject`. `moved`: carried through a different exit. `failover`: the fallback exits or `use_standby` change, or `reject` is turned on.',
+        '`unguarded`: still carried, but no longer with `reject`. `moved`: carried through a different exit. `allowed`: an access rule no longer refuses it on the uplink. `failover`: the fallback exits or `use_standby` change, or `reject` is turned on.',
     }),
     entry: Named,
     ...flows,

@@ -1,5 +1,14 @@
 /** The OpenAPI document and the CLI's JSON Schema call these schemas by their exported names. */
-export { AccessRule, AccessRuleBody, AccessRules, AccessRulesUsage, AccessRuleWithUsage } from './access.ts';
+export {
+  AccessLog,
+  AccessLogEntry,
+  AccessRule,
+  AccessRules,
+  AccessRulesUsage,
+  AccessRuleWithUsage,
+  AddedAccessRule,
+  NewAccessRuleBody as AccessRuleBody,
+} from './access.ts';
 export * from './changes.ts';
 export * from './cluster.ts';
 export * from './credentials.ts';

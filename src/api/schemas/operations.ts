@@ -1,7 +1,7 @@
 import { Type } from 'typebox';
 import { BundleSeal } from '../../audit/bundle.ts';
 import { dryRunPath } from '../../vocabulary/dry-run.ts';
-import { AccessRule, AccessRules, AccessRulesUsage } from './access.ts';
+import { AccessLog, AccessRule, AccessRules, AccessRulesUsage, AddedAccessRule } from './access.ts';
 import { ChangesAnswer } from './changes.ts';
 import {
   ClusterIdentity,
@@ -372,7 +372,21 @@ export const OPERATIONS = {
     summary: 'Add an access rule',
     dryRun: true,
     scope: 'peers.write',
+    answers: { 201: AddedAccessRule },
+  },
+  'POST /v1/access-rules/:id/enforce': {
+    id: 'enforceAccessRule',
+    summary: 'Replace a log-only access rule with one that refuses',
+    dryRun: true,
+    scope: 'peers.write',
     answers: { 201: AccessRule },
+  },
+  'GET /v1/access-log': {
+    id: 'getAccessLog',
+    lane: 'search',
+    summary: 'List the connections that access rules have refused on this host',
+    scope: 'history.read',
+    answers: { 200: AccessLog },
   },
   'DELETE /v1/access-rules/:id': {
     id: 'deleteAccessRule',

@@ -185,13 +185,16 @@ const Routing = Type.Object(
           overrides: Nullable(AccessRule, {
             description: 'The `deny` that an `allow` or a route overrides.',
           }),
+          logged_by: Type.Optional(
+            Type.With(AccessRule, { description: 'The log-only rule that would deny the traffic.' }),
+          ),
           others: Type.Array(AccessRule, {
             description:
               'Rules that may decide otherwise for a source, protocol or port that the request omits.',
           }),
           other_count: Count,
         },
-        { ...strict, description: 'Present if a route takes the traffic, and the cluster has access rules.' },
+        { ...strict, description: 'Present if access rules apply to the traffic.' },
       ),
     ),
   },

@@ -142,6 +142,13 @@ export const SiteSettings = {
   ),
   ...JoinSiteBody.properties,
   ...Added,
+  as: Type.Optional(
+    Type.String({
+      maxLength: 200,
+      description: 'Puts the networks that the request names into this group.',
+      examples: ['tills'],
+    }),
+  ),
 };
 export const SiteBody = Type.Object(
   { ...SiteSettings, covers: Type.Optional(CoversField) },

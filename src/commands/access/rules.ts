@@ -2,11 +2,21 @@
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import type { AccessRuleView, Views } from '../../../projections/views.ts';
-import { type AccessTerms, MAX_ACCESS_RULES, termsKey } from '../../vocabulary/access.ts';
+import {
+  type AccessTerms,
+  groupNameOf,
+  hasExpired,
+  MAX_ACCESS_RULES,
+  termsKey,
+  termsOf,
+} from '../../vocabulary/access.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import { ruleText } from '../../vocabulary/text/access-text.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import { utcText } from '../../vocabulary/time/moment.ts';
 import type { Decision, DecisionContext } from '../decision.ts';
 import { requireChangeable, requireFull } from '../gate.ts';
+import { invalid } from '../sites/lookup.ts';
 import { type RuleSettings, requireReason, requireTerms } from './terms.ts';
 
 function requireAuthor(views: Views, context: DecisionContext): void {
@@ -14,29 +24,35 @@ function requireAuthor(views: Views, context: DecisionContext): void {
   requireFull(views, context, 'may not change access rules');
 }
 
-const termsData = ({ action, from, to, protocol, ports }: AccessTerms) => ({
-  action,
-  from: [...from],
-  to: [...to],
-  protocol,
-  ports,
-});
+/** Members of 1.11 read only the other rules, which an operator can therefore change during an upgrade. */
+const isExtended = ({ action, from, to, log_only, expires_at }: AccessTerms): boolean =>
+  action === 'block' || log_only === true || expires_at !== undefined || [...from, ...to].some(groupNameOf);
 
 export const ruleAdded = (
   entity: string,
   number: number,
   rule: AccessTerms & Pick<AccessRuleView, 'reason'>,
-): AnyNewEvent => ({
-  type: 'access.rule_added',
-  entity,
-  data: { number, ...termsData(rule), reason: rule.reason },
-});
+): AnyNewEvent =>
+  ({
+    type: isExtended(rule) ? 'access.extended_rule_added' : 'access.rule_added',
+    entity,
+    data: { number, ...termsOf(rule), reason: rule.reason },
+  }) as AnyNewEvent;
 
-export const ruleDeleted = (rule: AccessRuleView): AnyNewEvent => ({
-  type: 'access.rule_deleted',
-  entity: rule.key,
-  data: termsData(rule),
-});
+export const ruleDeleted = (rule: AccessRuleView): AnyNewEvent =>
+  ({
+    type: isExtended(rule) ? 'access.extended_rule_deleted' : 'access.rule_deleted',
+    entity: rule.key,
+    data: termsOf(rule),
+  }) as AnyNewEvent;
+
+/** Records the end of the rules that have expired. Each host has ended them by its own clock. */
+export const expiryEvents = (views: Views, now: number): readonly AnyNewEvent[] =>
+  views
+    .accessNumbers()
+    .expiring()
+    .filter((rule) => hasExpired(rule, now))
+    .map((rule) => ({ type: 'access.rule_expired', entity: rule.key, data: termsOf(rule) }));
 
 export const newRuleKey = ({ ids }: Pick<DecisionContext, 'ids'>): string => `rule_${ids.ulid()}`;
 
@@ -44,27 +60,67 @@ export const newRuleKey = ({ ids }: Pick<DecisionContext, 'ids'>): string => `ru
 export const rulesLike = (views: Views, terms: AccessTerms): readonly AccessRuleView[] =>
   views.accessRules().filter((rule) => termsKey(rule) === termsKey(terms));
 
+/** The result is the new rule. It takes the place of the rule `replaces`. The caller decides whether it must have an effect. */
 export function decideAddRule(
   views: Views,
-  settings: RuleSettings,
+  settings: RuleSettings & { readonly replaces?: string | undefined },
   context: DecisionContext,
-): Decision<null> {
+): Decision<AccessRuleView> {
   requireAuthor(views, context);
-  const terms = requireTerms(views, settings);
-  const reason = requireReason(settings.reason);
-  const [same] = rulesLike(views, terms);
+  const terms = requireTerms(views, settings, context.now);
+  if (hasExpired(terms, context.now))
+    throw invalid(
+      '/expires',
+      `the rule would end at ${utcText(terms.expires_at ?? '')}, which has passed. Give a later time, or a duration such as 2h.`,
+    );
+  const replaced =
+    settings.replaces === undefined ? [] : rulesLike(views, requireRule(views, settings.replaces));
+  const reason = requireReason(settings.reason) ?? replaced[0]?.reason ?? null;
+  const same = rulesLike(views, terms).find((rule) => !replaced.includes(rule));
   if (same !== undefined)
     throw new ArcticError(
       'ALREADY_EXISTS',
       `access rule ${same.id} already says '${ruleText(same, views.sites().nameOf)}'. Nothing was changed.`,
     );
-  if (views.accessRules().length >= MAX_ACCESS_RULES)
+  if (views.accessRules().length - replaced.length >= MAX_ACCESS_RULES)
     throw new ArcticError(
       'INVALID_REQUEST',
       `the cluster already has the maximum of ${MAX_ACCESS_RULES} access rules. Combine some of them: a rule takes lists of sites, networks and ports.`,
     );
-  const rule = { ...terms, reason };
-  return { events: [ruleAdded(newRuleKey(context), views.accessNumbers().next, rule)], result: null };
+  const rule = {
+    ...terms,
+    key: newRuleKey(context),
+    id: views.accessNumbers().next,
+    reason,
+    created_at: isoTime(context.now),
+  };
+  return { events: [ruleAdded(rule.key, rule.id, rule), ...replaced.map(ruleDeleted)], result: rule };
+}
+
+/** Replaces a log-only rule with one that refuses. */
+export function decideEnforceRule(
+  views: Views,
+  name: string,
+  context: DecisionContext,
+): Decision<AccessRuleView> {
+  requireAuthor(views, context);
+  const rule = requireRule(views, name);
+  const { log_only, ...terms } = termsOf(rule);
+  if (!log_only)
+    throw new ArcticError(
+      'INVALID_REQUEST',
+      `access rule ${rule.id} is in force already. Nothing was changed.`,
+    );
+  const ended = rulesLike(views, rule).map(ruleDeleted);
+  const [same] = rulesLike(views, terms);
+  const made = {
+    ...terms,
+    key: newRuleKey(context),
+    id: views.accessNumbers().next,
+    reason: rule.reason,
+    created_at: isoTime(context.now),
+  };
+  return { events: same ? ended : [ruleAdded(made.key, made.id, made), ...ended], result: same ?? made };
 }
 
 /** By number or key. Members that are out of contact can give one number to different rules, and each author remembers it for their own. */

@@ -1,19 +1,24 @@
 /** Checks the terms of a new access rule, and gives them their canonical form. */
 
 import { checkReason } from '../../../events/explanation.ts';
+import { groupNames } from '../../../projections/sites/groups.ts';
 import type { Views } from '../../../projections/views.ts';
 import {
   type AccessAction,
   type AccessEnd,
   type AccessTerms,
+  groupNameOf,
   isAccessGroup,
   MAX_ACCESS_ENDS,
 } from '../../vocabulary/access.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
+import { checkAddresses } from '../../vocabulary/net/cidr.ts';
 import type { AnyChoice } from '../../vocabulary/net/route-choice.ts';
 import { endText } from '../../vocabulary/text/access-text.ts';
 import { nearest } from '../../vocabulary/text/suggest.ts';
-import { networkCidr } from '../cidr.ts';
+import { isoTime } from '../../vocabulary/time/hlc.ts';
+import { calendarSpan, durationOf } from '../../vocabulary/time/moment.ts';
+import { takenCidr } from '../cidr.ts';
 import { requireChoice } from '../route-choice.ts';
 import { findSite, invalid } from '../sites/lookup.ts';
 
@@ -22,38 +27,68 @@ export interface RuleSettings extends Pick<AnyChoice, 'protocol' | 'ports'> {
   readonly action: AccessAction;
   readonly from: readonly string[];
   readonly to: readonly string[];
+  readonly log_only?: boolean | undefined;
+  /** A time in UTC, or a duration from now. */
+  readonly expires?: string | undefined;
   readonly reason?: string | null | undefined;
 }
 
-export const looksLikeAddress = (text: string): boolean =>
-  /^(\d+\.[\d.]*|[\da-f]*:[\da-f:.]*)(\/.*)?$/i.test(text);
+type Named = Pick<Views, 'sites'> & { readonly accessRules?: () => readonly AccessTerms[] };
 
-function requireEnd(views: Pick<Views, 'sites'>, text: string, pointer: string): AccessEnd {
+/** A group whose last network has left stays known while a rule names it. */
+const groupsIn = (views: Named): readonly string[] => [
+  ...groupNames(views.sites().all),
+  ...(views.accessRules?.() ?? []).flatMap(({ from, to }) =>
+    [...from, ...to].flatMap((end) => groupNameOf(end) ?? []),
+  ),
+];
+
+function requireEnd(views: Named, text: string, pointer: string): AccessEnd {
   const site = findSite(views, text);
-  if (site !== undefined && (isAccessGroup(text) || looksLikeAddress(text)))
+  const read = checkAddresses(text);
+  const name = groupNameOf(text) ?? text;
+  const isGroup = read === undefined && groupsIn(views).includes(name);
+  if (site !== undefined && (isAccessGroup(text) || isGroup || (read && 'cidr' in read)))
     throw invalid(
       pointer,
       `${JSON.stringify(text)} is ambiguous in an access rule, because a site has that name. First run: arctic sites update ${site.id} --name NAME`,
     );
   if (site !== undefined) return site.id;
   if (isAccessGroup(text)) return text;
-  if (looksLikeAddress(text))
-    return networkCidr(text.includes('/') ? text : `${text}/${text.includes(':') ? 128 : 32}`, pointer);
-  const similar = nearest(text, [...views.sites().all.map(({ name }) => name), 'branches', 'internet']);
+  if (isGroup) return `group:${name}`;
+  if (read !== undefined) return takenCidr(read, pointer);
+  const similar = nearest(text, [
+    ...views.sites().all.map((one) => one.name),
+    ...groupsIn(views),
+    'branches',
+    'internet',
+  ]);
   const message =
-    `there is no site ${JSON.stringify(text)}. ` +
+    `${JSON.stringify(text)} is no site, group or address. ` +
     (similar === undefined
-      ? "Give a site of 'arctic sites list', a network, an address, all, branches or internet."
+      ? "Give a site or a group of 'arctic sites list', a network such as 10.1.5.0/24, an address, all, branches or internet."
       : `Did you mean ${similar}?`);
   throw new ArcticError('NOT_FOUND', message, [{ pointer, message }]);
 }
 
-function requireSide(
-  views: Pick<Views, 'sites'>,
-  texts: readonly string[],
-  side: 'from' | 'to',
-): readonly AccessEnd[] {
-  const ends = [...new Set(texts.map((text, at) => requireEnd(views, text, `/${side}/${at}`)))];
+/** A command line splits its lists at commas, also within the name of a site. */
+function withWholeNames(views: Named, texts: readonly string[]): readonly string[] {
+  const items = [...texts];
+  for (const { name } of views.sites().all) {
+    const parts = name.split(',').map((part) => part.trim().normalize());
+    const at =
+      parts.length < 2
+        ? -1
+        : items.findIndex((_, first) => parts.every((part, n) => items[first + n]?.normalize() === part));
+    if (at >= 0) items.splice(at, parts.length, name);
+  }
+  return items;
+}
+
+function requireSide(views: Named, texts: readonly string[], side: 'from' | 'to'): readonly AccessEnd[] {
+  const ends = [
+    ...new Set(withWholeNames(views, texts).map((text, at) => requireEnd(views, text, `/${side}/${at}`))),
+  ];
   if (ends.length === 0)
     throw invalid(`/${side}`, `the rule's '${side}' is empty. To match every address, give 'all'.`);
   if (ends.length > MAX_ACCESS_ENDS)
@@ -64,8 +99,22 @@ function requireSide(
   return ends;
 }
 
+/** The year 10000 has no form in an event. */
+const MAX_TIME = Date.UTC(9999, 0);
+
+/** @param now undefined in a file, where a duration would mean another time in each run */
+function requireExpiry(text: string, now: number | undefined): string {
+  const duration = now === undefined ? undefined : durationOf(text.trim());
+  const time = duration === undefined ? calendarSpan(text.trim())?.first : (now ?? 0) + duration;
+  if (time !== undefined && time < MAX_TIME) return isoTime(time);
+  throw invalid(
+    '/expires',
+    `${JSON.stringify(text)} cannot be the end of a rule. Give ${now === undefined ? '' : 'a duration such as 2h or 7d, or '}a time such as 2027-01-31T18:00Z.`,
+  );
+}
+
 /** Undefined for a site or a group, which can have both. */
-const familyOf = (end: AccessEnd) => (end.includes(':') ? 'IPv6' : end.includes('/') ? 'IPv4' : undefined);
+const familyOf = (end: AccessEnd) => (end.includes('/') ? (end.includes(':') ? 'IPv6' : 'IPv4') : undefined);
 
 function requireCommonFamily(ends: readonly AccessEnd[], others: readonly AccessEnd[], pointer: string) {
   const families = others.map(familyOf);
@@ -77,7 +126,7 @@ function requireCommonFamily(ends: readonly AccessEnd[], others: readonly Access
   );
 }
 
-export function requireTerms(views: Pick<Views, 'sites'>, settings: RuleSettings): AccessTerms {
+export function requireTerms(views: Named, settings: RuleSettings, now?: number): AccessTerms {
   const [from, to] = [requireSide(views, settings.from, 'from'), requireSide(views, settings.to, 'to')];
   requireCommonFamily(from, to, '/from');
   requireCommonFamily(to, from, '/to');
@@ -88,7 +137,17 @@ export function requireTerms(views: Pick<Views, 'sites'>, settings: RuleSettings
       `the rule can never match, because Arctic does not carry traffic within site ${site.name}. Use that site's own firewall.`,
     );
   const { protocol, ports } = requireChoice({ protocol: settings.protocol, ports: settings.ports }, '', '');
-  return { action: settings.action, from, to, protocol, ports };
+  const { action, log_only, expires } = settings;
+  if (log_only && action === 'allow')
+    throw invalid(
+      '/log_only',
+      'an allow rule refuses nothing, so it cannot be log-only. Use that for a deny or a block rule.',
+    );
+  return {
+    ...{ action, from, to, protocol, ports },
+    ...(log_only && { log_only }),
+    ...(expires !== undefined && { expires_at: requireExpiry(expires, now) }),
+  };
 }
 
 export function requireReason(text: string | null | undefined): string | null {

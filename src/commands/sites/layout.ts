@@ -1,4 +1,5 @@
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { countedAfterMove, tellsBranches } from '../../../projections/sites/layout.ts';
 import { connectionsIn, isAdoptable } from '../../../projections/sites/stored-connections.ts';
 import {
   connectionKey,
@@ -23,7 +24,7 @@ import { bindingEvents } from './binding.ts';
 import { requireHubGateway } from './gateways.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
 import { linkEvent, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
-import { createSite } from './sites.ts';
+import { createSite, updateSite } from './sites.ts';
 
 export interface LayoutSettings {
   /** A site, or the id of its gateway. Null disconnects the sites. By default the present hub, or else this host's site. */
@@ -124,6 +125,15 @@ export function* setLayout(
       `site ${empty.name} cannot be a branch: it has no network. First run 'arctic sites update ${shellWord(empty.name)} --networks CIDR,...'.`,
     );
   for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
+  const moved = layout && hub && hub.id !== layout.hub_id ? [requireSite(views, layout.hub_id), hub] : [];
+  if (layout && hub && tellsBranches(branches_reach, views.accessRules()))
+    for (const site of moved)
+      yield* updateSite(
+        transaction,
+        site.id,
+        { counts_as: countedAfterMove(site, layout.hub_id, hub.id) },
+        context,
+      );
   // The roles that end are ended in the log, so that no later move of the hub brings them back.
   const ends = (site: SiteId): boolean => hub === undefined || site === hub.id;
   const isPromoted = layout?.standby_hub_id !== undefined && ends(layout.standby_hub_id);

@@ -13,6 +13,7 @@ import {
 } from '../../vocabulary/site-settings.ts';
 import { ALL_SITES } from '../../vocabulary/sites.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
+import { groupsAfter } from './groups.ts';
 import { findSite, invalid } from './lookup.ts';
 
 /** An omitted setting keeps its value. */
@@ -21,6 +22,8 @@ export interface SiteSettings extends AddedSiteSettings {
   readonly gateway_ids?: readonly string[] | undefined;
   readonly networks?: readonly string[] | undefined;
   readonly shared_address?: string | null | undefined;
+  /** Puts the networks that the change names into this group. */
+  readonly as?: string | undefined;
 }
 
 type Values = Pick<SiteView, 'name' | 'shared_address'> &
@@ -116,5 +119,6 @@ export function valuesAfter(
     shared_address: shared_address === null ? null : requireSharedAddress(shared_address),
     networks,
     local_networks: localNetworksAfter(site, networks, change),
+    groups: groupsAfter(views, site.groups, networks, change),
   };
 }

@@ -1,10 +1,12 @@
 /** One site: its networks, gateways, links, access rules, availability and traffic. */
+
 import { roundTripText } from '../../../events/text/uplink-text.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
 import { inOrder } from '../../../projections/verdict/story-text.ts';
 import { lengthText } from '../../audit/html.ts';
 import { percentText } from '../../audit/report-opening.ts';
 import { namedRuleText } from '../../vocabulary/text/access-text.ts';
+import { AccessLog } from '../access-log.tsx';
 import type { Member, Network, Past, SiteMap } from '../answers.ts';
 import { useClusterState } from '../cluster.ts';
 import { counted, figuresText, rateText } from '../format.ts';
@@ -131,7 +133,7 @@ function AccessRules({ site }: { readonly site: string }) {
       <ul class="rows">
         {rules?.map((rule) => (
           <li key={rule.key}>
-            <Badge tone={rule.action === 'deny' ? 'down' : 'up'}>{rule.action}</Badge>{' '}
+            <Badge tone={rule.action === 'allow' ? 'up' : 'down'}>{rule.action}</Badge>{' '}
             {namedRuleText(rule)
               .slice(rule.action.length + 1)
               .replace(' -> ', ' → ')}
@@ -247,6 +249,9 @@ export function SitePage({ network, past }: { readonly network: Network; readonl
         <Gateways {...{ site, settings, members }} />
         <Links site={site} lines={linesOf(sites, map?.layout.links)} />
         <AccessRules site={site.id} />
+        {site.gateways.map(({ id, name }) => (
+          <AccessLog key={id} host={id} name={name} />
+        ))}
         <Availability past={past} site={site.id} />
         <SiteTraffic
           site={site}

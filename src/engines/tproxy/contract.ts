@@ -441,7 +441,7 @@ export interface TproxyEngine {
   /** The payload since the last call. After a stop it still gives the last bytes. */
   takeUsage(): readonly UsageRow[];
   /** The connections that each access rule has denied since the last call. */
-  takeDenials(): ReadonlyMap<number, number>;
+  takeDenials(): readonly Denials[];
   /** The service no longer routes their destination, so no answer will ever clear them. */
   forgetFailedDials(serviceId: string): void;
   /** The failures since the last call. Call it every second: some count only once they have lasted. */
@@ -480,4 +480,12 @@ export interface TproxyEngine {
   readonly listenPort: number;
   /** Whether the engine serves the packet queue with the number `listenPort`, in which captured SYNs wait. */
   readonly holdsSyns: boolean;
+}
+
+/** Equal connections that one access rule has denied. Those of a scan are counted without their server. */
+export interface Denials {
+  readonly counter: number;
+  readonly source: string;
+  readonly server?: { readonly address: string; readonly port: number };
+  connections: number;
 }

@@ -33,6 +33,7 @@ import type {
   TproxyStats,
 } from './contract.ts';
 import { NO_FLOWS, NO_STATS } from './contract.ts';
+import { createDenials } from './denials.ts';
 import { createDialedClients } from './dialed-client.ts';
 import { createFailures } from './failures.ts';
 import { hubVerdict } from './hub-verdict.ts';
@@ -106,7 +107,7 @@ export function createTproxyEngine(
   /** The exits whose rules the relay has. */
   let ruled: readonly RulesOfExit[] = config.exits;
   const dialedClients = createDialedClients(deps);
-  let denials = new Map<number, number>();
+  const denials = createDenials();
   let slot: number | undefined;
   let poll = -1;
   let holdsSyns = false;
@@ -223,7 +224,7 @@ export function createTproxyEngine(
       if (event.kind === 'session') handOver(event.id);
       else if (event.kind === 'want') handOverCurrent(event.peer);
       else if (event.kind === 'flows') views.ready(event.token, event.flows);
-      else if (event.kind === 'denied') denials.set(event.counter, (denials.get(event.counter) ?? 0) + 1);
+      else if (event.kind === 'denied') denials.note(event);
       else if (event.kind === 'test') receiveTestFlow(event);
       else if (event.kind === 'tunnel-link') links.tunnelLink(event);
       // The rules may have changed during the restart.
@@ -445,11 +446,7 @@ export function createTproxyEngine(
       return { ...stats, services };
     },
     takeUsage,
-    takeDenials() {
-      const taken = denials;
-      denials = new Map();
-      return taken;
-    },
+    takeDenials: denials.take,
     takeFailures: failures.take,
     forgetFailedDials: failures.forgetDials,
     flows: async (serviceId) => (slot === undefined ? [] : await views.ask(serviceId)),

@@ -29,7 +29,7 @@ interface Events {
   'dial-failed': Service & { flow: Failures['flow']; error: number; inRow: number; waitedMs: number };
   broken: Service & { flow: Failures['flow']; reason: string };
   refused: Service & Peer & { destination: string; source: string };
-  denied: { counter: number };
+  denied: { counter: number; source: string; destination: string; port: number };
   withdrawn: { connections: number };
   looped: Service & Peer & { destination: string; loop: string };
   unreachable: Service & Peer;

@@ -4,6 +4,7 @@
  */
 
 import { hash as digest } from 'node:crypto';
+import { addsRule } from '../../../events/access-rules.ts';
 import type { Actor, AnyEvent } from '../../../events/envelope.ts';
 import { checkForm, isChecked } from '../../../events/gate/gate.ts';
 import { addsRoute } from '../../../events/log/outline.ts';
@@ -34,7 +35,7 @@ const isIntroduction = (event: AnyEvent): boolean =>
     ? event.data.readmits === undefined
     : /\.(created|issued)$/.test(event.type) ||
       addsRoute(event) ||
-      (event.type === 'access.rule_added' && event.data.action === 'allow');
+      (addsRule(event) && event.data.action === 'allow');
 
 export interface Rewinds {
   /** See `Gossip.planRewind` and `Gossip.rewind`. */

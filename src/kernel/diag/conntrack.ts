@@ -62,9 +62,11 @@ export interface Conntrack extends Flows {
 
 export function openConntrack(addon: NativeAddon, netnsPath: string | undefined): Conntrack {
   const socket = openNetlinkSocket(addon, { protocol: NETLINK_NETFILTER, netnsPath });
+  let areHidden = false;
 
   const find: Flows['find'] = async (isChosen, among) => {
     const chosen: TrackedFlow[] = [];
+    let isShown = false;
     for (const [family, filter] of dumpsOf(among)) {
       const datagram = new Datagram(256);
       const subject = 'list tracked connections';
@@ -76,11 +78,13 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
           const flow = readFlow(message, among);
           if (flow !== undefined && isChosen(flow)) chosen.push(flow);
         });
+        isShown = true;
       } catch (error) {
         // The module (nf_conntrack_netlink) is not there, and may not be loaded (kernel.modules_disabled).
         if (!(error instanceof KernelError) || error.code !== 'EINVAL') throw error;
       }
     }
+    areHidden = !isShown;
     return chosen;
   };
 
@@ -107,6 +111,7 @@ export function openConntrack(addon: NativeAddon, netnsPath: string | undefined)
 
   return {
     find,
+    areHidden: () => areHidden,
     remove,
     async forget(isChosen, among, prepare) {
       const chosen = await find(isChosen, among);

@@ -25,6 +25,8 @@ interface ScalarValues {
   /** Signed, network byte order: verdict codes and hook priorities. */
   sbe32: number;
   be64: bigint;
+  /** For a value of a rule, which `guard.json` must be able to hold. */
+  be64number: number;
   /** NUL-terminated. */
   str: string;
   /** Bytes as lower-case hex. */
@@ -78,6 +80,7 @@ const SIZES: Readonly<Record<Exclude<Scalar, 'str' | 'hex' | 'flag'>, number>> =
   be32: 4,
   sbe32: 4,
   be64: 8,
+  be64number: 8,
 };
 
 /** Appends the attributes of `value` in the schema's order. Throws TypeError for a name or value the schema does not allow. */
@@ -163,6 +166,11 @@ function encodeScalar(writer: NetlinkWriter, id: number, type: Scalar, value: un
         throw new TypeError(`netlink: ${path} must be hex`);
       const { buffer, offset } = writer.attribute(id, value.length / 2);
       buffer.write(value, offset, 'hex');
+      return;
+    }
+    case 'be64number': {
+      const { buffer, offset } = writer.attribute(id, 8);
+      buffer.writeBigUInt64BE(BigInt(value as number), offset);
       return;
     }
     case 'u64':
@@ -345,6 +353,8 @@ function decodeScalar(type: Scalar, bytes: Buffer, start: number, end: number): 
       return bytes.readInt32BE(start);
     case 'be64':
       return bytes.readBigUInt64BE(start);
+    case 'be64number':
+      return Number(bytes.readBigUInt64BE(start));
   }
 }
 

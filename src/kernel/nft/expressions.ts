@@ -292,6 +292,12 @@ export function countInMap(map: string, slot: number): NftExpression {
   return { name: 'dynset', data: { ...renewInMap(map, slot).data, expression: counter() } };
 }
 
+/** Like `renewInMap`. The rule ends here while the packets of this key exceed the rate. */
+export function limitInMap(map: string, slot: number, perSecond: number, burst: number): NftExpression {
+  const limit = expression('limit', { rate: perSecond, unit: 1, burst, type: 0, flags: 0 });
+  return { name: 'dynset', data: { ...renewInMap(map, slot).data, expression: limit } };
+}
+
 /** Like `renewInSet`, and the element counts the packet. */
 export function countInSet(set: string): NftExpression {
   return { name: 'dynset', data: { ...renewInSet(set).data, expression: counter() } };

@@ -84,7 +84,13 @@ const extensionSchema = {
 
 const limitSchemas = {
   connlimit: { count: [1, 'be32'], flags: [2, 'be32'] },
-  limit: { rate: [1, 'be64'], unit: [2, 'be64'], burst: [3, 'be32'], type: [4, 'be32'], flags: [5, 'be32'] },
+  limit: {
+    rate: [1, 'be64number'],
+    unit: [2, 'be64number'],
+    burst: [3, 'be32'],
+    type: [4, 'be32'],
+    flags: [5, 'be32'],
+  },
 } as const satisfies Readonly<Record<string, Schema>>;
 
 const counterSchema = { bytes: [1, 'be64'], packets: [2, 'be64'] } as const satisfies Schema;

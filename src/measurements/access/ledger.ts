@@ -1,7 +1,8 @@
-/** Keeps the count and the last use of each access rule. The file has one row for each rule that exists and was ever used. */
+/** Keeps the count and the last use of each access rule, and the access log. The file has one row for each rule that exists and was ever used. */
 import type { Clock } from '../../vocabulary/clock.ts';
 import type { MeasurementFile } from '../file.ts';
 import { MINUTE_MS } from '../interval.ts';
+import { type LogRow, logWith, type Refusal } from './refusals.ts';
 
 export interface RuleUse {
   readonly key: string;
@@ -11,10 +12,15 @@ export interface RuleUse {
 }
 
 export interface AccessLedgerDeps {
-  readonly clock: Pick<Clock, 'monotonic'>;
+  readonly clock: Pick<Clock, 'monotonic' | 'now'>;
   readonly access?: {
     /** The growth since the last call. */
-    readonly take: () => Promise<readonly RuleUse[]>;
+    readonly take: () => Promise<{
+      readonly uses: readonly RuleUse[];
+      readonly refusals: readonly Refusal[];
+    }>;
+    /** The address is in a network of a site. */
+    readonly isKnown: (client: string) => boolean;
     readonly keys: () => readonly string[];
   };
 }
@@ -23,6 +29,7 @@ export interface AccessLedgerDeps {
 const READ_MS = 10_000;
 /** Spares a flash card. */
 const SAVE_MS = 15 * MINUTE_MS;
+const DAY_MS = 1_440 * MINUTE_MS;
 
 type Reading = <Result>(read: (file: MeasurementFile) => Result) => Result | undefined;
 
@@ -41,7 +48,22 @@ function addUses(into: Map<string, RuleUse>, uses: Iterable<RuleUse>): Map<strin
 const storedIn = (file: MeasurementFile) =>
   file.sql('SELECT key, connections, last FROM access_uses').all() as RuleUse[];
 
-export function createAccessLedger({ clock, access }: AccessLedgerDeps) {
+const logIn = (file: MeasurementFile): readonly LogRow[] =>
+  JSON.parse((file.sql('SELECT rows FROM access_log').pluck().get() as string | undefined) ?? '[]');
+
+/** @param clientDays the log has addresses, so it is kept for as long as the other records of clients */
+export function createAccessLedger({ clock, access }: AccessLedgerDeps, clientDays: number) {
+  const { isKnown = () => false } = access ?? {};
+  let unsavedLog: readonly LogRow[] = [];
+  /** The time of the oldest row in the file. Zero until the file has been read. */
+  let oldest = 0;
+  const keptSince = (): number => clock.now() - clientDays * DAY_MS;
+  const logOver = (stored: readonly LogRow[]) =>
+    logWith(
+      stored.filter(({ last }) => last > keptSince()),
+      unsavedLog,
+      isKnown,
+    );
   const unsaved = new Map<string, RuleUse>();
   let readAt = Number.NEGATIVE_INFINITY;
   let savedAt = Number.NEGATIVE_INFINITY;
@@ -50,7 +72,13 @@ export function createAccessLedger({ clock, access }: AccessLedgerDeps) {
   /** A failed reading loses nothing of the guard's counts. */
   function read(): Promise<unknown> {
     readAt = clock.monotonic();
-    turn = turn.then(async () => addUses(unsaved, (await access?.take()) ?? [])).catch(() => undefined);
+    turn = turn
+      .then(async () => {
+        const { uses = [], refusals = [] } = (await access?.take()) ?? {};
+        addUses(unsaved, uses);
+        if (clientDays > 0 && refusals.length > 0) unsavedLog = logWith(unsavedLog, refusals, isKnown);
+      })
+      .catch(() => undefined);
     return turn;
   }
 
@@ -61,12 +89,23 @@ export function createAccessLedger({ clock, access }: AccessLedgerDeps) {
     );
   }
 
+  function saveLog(file: MeasurementFile): void {
+    const stored = logIn(file);
+    const rows = logOver(stored);
+    if (stored.length + rows.length > 0)
+      file.sql('INSERT OR REPLACE INTO access_log VALUES (1, ?)').run(JSON.stringify(rows));
+    unsavedLog = [];
+    oldest = Math.min(...rows.map(({ last }) => last));
+  }
+
   return {
     read,
     readIfDue: (): Promise<unknown> => (clock.monotonic() - readAt >= READ_MS ? read() : turn),
 
     save(file: MeasurementFile, all: boolean): void {
-      if (unsaved.size === 0 || (!all && clock.monotonic() - savedAt < SAVE_MS)) return;
+      if (!all && clock.monotonic() - savedAt < SAVE_MS) return;
+      if (unsavedLog.length > 0 || oldest <= keptSince()) saveLog(file);
+      if (unsaved.size === 0) return;
       const uses = liveUses(storedIn(file));
       file.transaction(() => {
         file.sql('DELETE FROM access_uses').run();
@@ -75,6 +114,11 @@ export function createAccessLedger({ clock, access }: AccessLedgerDeps) {
       });
       unsaved.clear();
       savedAt = clock.monotonic();
+    },
+
+    async log(reading: Reading): Promise<readonly LogRow[]> {
+      await read();
+      return logOver(reading(logIn) ?? []);
     },
 
     async uses(reading: Reading): Promise<readonly RuleUse[]> {

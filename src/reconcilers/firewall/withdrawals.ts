@@ -1,25 +1,18 @@
 /** Looks for flows that the access rules deny, each time the kernel has got other rules. */
 import type { DesiredAccess, DesiredFirewall } from '../../../projections/desired/contract.ts';
 import type { Kernel } from '../../kernel/contract.ts';
-import { hexOfAddress } from '../../kernel/rt/cidr.ts';
 import { GUARD_TABLE } from '../../rules/guard/table.ts';
-import { ownSources } from '../../rules/tunnel/kept-plan.ts';
 import type { TableStep } from '../nftables/difference.ts';
 import { createSweeps } from '../sweeps.ts';
-import { endWithdrawnFlows, type HostAddresses } from './withdrawn-flows.ts';
+import { type HostAddresses, readHostAddresses } from './flow-verdicts.ts';
+import { endWithdrawnFlows } from './withdrawn-flows.ts';
 
 export function createWithdrawals(kernel: Pick<Kernel, 'nft' | 'rt' | 'flows'>) {
   const sweeps = createSweeps();
   let swept: string | undefined;
   let known: { readonly own: string; readonly addresses: HostAddresses } | undefined;
 
-  async function addressesFor({ own }: DesiredAccess): Promise<HostAddresses> {
-    const all = await kernel.rt.addresses();
-    return {
-      all: new Set(all.map(({ cidr }) => hexOfAddress(cidr.slice(0, cidr.indexOf('/'))))),
-      shown: Object.values(ownSources(own, all)).map(hexOfAddress),
-    };
-  }
+  const addressesFor = (access: DesiredAccess) => readHostAddresses(kernel, access);
 
   return {
     /** Gives those with which the exits see this host's own programs. Without rules it reads nothing. */

@@ -1,51 +1,40 @@
-/** Ends the flows in conntrack that the access rules now deny. The relay ends the TCP connections that it carries. */
-import { decidingRule, type Opening } from '../../../projections/access/policy.ts';
-import { senderBehind } from '../../../projections/desired/access.ts';
+/** Ends the flows in conntrack that the access rules now deny, and frees those that they allow again. The relay ends the TCP connections that it carries. */
+import type { Opening } from '../../../projections/access/policy.ts';
 import type { DesiredAccess, DesiredFirewall } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import type { Kernel, TrackedFlow } from '../../kernel/contract.ts';
 import { IPPROTO_TCP } from '../../kernel/nft/expressions.ts';
 import { onwardNetworks } from '../../rules/access/chains.ts';
-import { withdrawnKeys, withdrawnSet } from '../../rules/access/withdrawn.ts';
+import { readWithdrawnKey, withdrawnKeys, withdrawnSet } from '../../rules/access/withdrawn.ts';
 import { GUARD_TABLE } from '../../rules/guard/table.ts';
 import { WITH_OPENER } from '../../rules/shared/flow-keys.ts';
 import { FAMILIES } from '../../rules/shared/select.ts';
-import { LABEL, MARK } from '../../rules/state.ts';
+import { LABEL } from '../../rules/state.ts';
 import { isHexIn } from '../../vocabulary/net/cidr.ts';
+import { checksOf, denialOf, type HostAddresses, isRelayed } from './flow-verdicts.ts';
 
-/** In hex. */
-export interface HostAddresses {
-  readonly all: ReadonlySet<string>;
-  /** Those with which the exits see this host's own programs. */
-  readonly shown: readonly string[];
-}
-
-const OF_RELAY = [LABEL.carried, LABEL.dial, LABEL.opener, LABEL.answerer];
 /** Below the size of the set, which also counts expired keys. Conntrack only forgets further flows. */
 const MAX_KEYS = 250_000;
 
-/** Undefined for a flow that the rules do not concern. */
-function openingOf(
-  flow: TrackedFlow,
+/** Whether a rule still denies the flow that a key keeps closed. A key has the direction of the replies, or for TCP either one. */
+function isStillDenied(
+  key: string,
   { classes }: DesiredFirewall,
   access: DesiredAccess,
   addresses: HostAddresses,
-): Opening | undefined {
-  const { source, destination, labels, mark } = flow;
-  const has = (label: number): boolean => labels.includes(label);
-  const mayBeRelayed = flow.protocol === IPPROTO_TCP && !has(LABEL.tunneled);
-  if (mayBeRelayed && OF_RELAY.some(has) && !has(LABEL.direct)) return undefined;
-  const peer = mayBeRelayed ? undefined : access.peers.find((one) => one.mark === mark);
-  if (peer) return { ...senderBehind(access, peer, source), destination, traffic: flow };
-  // Another program has overwritten the mark that names its tunnel.
-  if (has(LABEL.opener)) return { source, destination, traffic: flow };
-  const isOwn = addresses.all.has(source);
-  const wasTaken = has(LABEL.carried) || has(LABEL.direct) || mark === MARK.entered;
-  // A connection of this host that no service has taken may be the agent's.
-  const isPassing = !isOwn && !addresses.all.has(destination) && flow.answeredBy === destination;
-  if (!wasTaken && !(isPassing && findRoute(classes, source, destination, flow))) return undefined;
-  const shownAs = isOwn ? addresses.shown.find(({ length }) => length === source.length) : undefined;
-  return { source, destination, traffic: flow, origin: access.site, shownAs };
+): boolean {
+  const { source, destination, protocol, sourcePort, port } = readWithdrawnKey(key);
+  const request = { source: destination, destination: source, traffic: { protocol, port: sourcePort } };
+  const openings =
+    protocol === IPPROTO_TCP ? [request, { source, destination, traffic: { protocol, port } }] : [request];
+  const crosses =
+    openings.some((one) => findRoute(classes, one.source, one.destination, one.traffic)) ||
+    [source, destination].every((one) => isHexIn(access.listed, one) || addresses.all.has(one));
+  const { uplink, site: origin } = access;
+  const policies = uplink && !crosses ? [uplink.outbound, uplink.inbound] : [access];
+  return policies.some((policy) =>
+    openings.some((opening) => denialOf({ policy, opening: { ...opening, origin } })),
+  );
 }
 
 /** The rules let the segments of this host's own connections pass, so TCP needs both directions. */
@@ -69,8 +58,11 @@ export async function endWithdrawnFlows(
 ): Promise<void> {
   const { access } = desired;
   if (access === undefined) return;
-  const denies = (opening: Opening | undefined): boolean =>
-    opening !== undefined && decidingRule(access, opening)?.action === 'deny';
+  const denies = (opening: Opening): boolean => denialOf({ policy: access, opening }) !== undefined;
+  const isDenied = (flow: TrackedFlow): boolean =>
+    checksOf(flow, desired, access, addresses).some(
+      (check) => !(check.isEntry && isRelayed(flow)) && denialOf(check),
+    );
 
   const onward = onwardNetworks(desired);
   /** A hub may have seen the reply first. The gateways at both ends know the opener, and end the flow. */
@@ -88,7 +80,7 @@ export async function endWithdrawnFlows(
   const expected: TrackedFlow[] = [];
   const isEnded = (flow: TrackedFlow): boolean => {
     if (flow.isExpected) expected.push(flow);
-    return !flow.isExpected && denies(openingOf(flow, desired, access, addresses)) && !mayBeAllowed(flow);
+    return !flow.isExpected && isDenied(flow) && !mayBeAllowed(flow);
   };
   const denied = [...(await flows.find(isEnded)), ...(await flows.find(isEnded, 'tcp'))];
   // No rule has judged a flow that a helper expected. It ends with the connections between its two hosts.
@@ -96,12 +88,17 @@ export async function endWithdrawnFlows(
   const ended = [...denied, ...expected.filter((flow) => pairs.has(pairOf(flow)))];
   for (const family of FAMILIES) {
     const keys = new Set(ended.flatMap((flow) => (flow.family === family ? keysOf(flow) : [])));
-    if (keys.size === 0) continue;
     const set = withdrawnSet(family);
-    const room = Math.max(0, MAX_KEYS - (await nft.timedKeys(GUARD_TABLE, set)).length);
-    const elements = [...keys].slice(0, room).map((key) => ({ key }));
+    const held = await nft.timedKeys(GUARD_TABLE, set);
+    const lapsed = held.flatMap(({ key }) =>
+      keys.has(key) || isStillDenied(key, desired, access, addresses) ? [] : { key },
+    );
+    const added = [...keys].slice(0, Math.max(0, MAX_KEYS - held.length)).map((key) => ({ key }));
+    if (added.length + lapsed.length === 0) continue;
+    // A key may expire meanwhile, and its deletion would fail. So it is added first.
     await nft.changeTable({ ...GUARD_TABLE, sets: [set] }, [
-      { kind: 'add-elements', set: set.name, elements },
+      { kind: 'add-elements', set: set.name, elements: [...added, ...lapsed] },
+      ...(lapsed.length > 0 ? [{ kind: 'delete-elements', set: set.name, elements: lapsed } as const] : []),
     ]);
   }
   await flows.remove(ended);

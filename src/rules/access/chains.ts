@@ -8,31 +8,37 @@
  *   access_client    a packet that a route takes, whether its service is carried or bypassed. Its sender gets an error.
  *   access_own       the same for this host's programs.
  *
+ * Two more checks begin in the guard's filter chains, because they need the result of destination NAT or of routing:
+ *
+ *   access_translated   a peer's connection that this host has sent to another address of a site. A `deny` of either refuses it.
+ *   access_uplink       a packet that this gateway forwards to or from the internet (projections/access/uplink.ts).
+ *
  * When a flow changes its path, a hub may see a reply first (tunnel/site-flows.ts). It passes a packet that could answer an allowed
  * connection on to the far site, whose gateway knows whether there is one.
  */
 
-import type { PolicyRule } from '../../../projections/access/policy.ts';
 import type { DesiredAccess, DesiredFirewall } from '../../../projections/desired/contract.ts';
-import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
+import type { NftChain, NftExpression, NftRule, NftSet } from '../../kernel/contract.ts';
 import {
   compare,
   goTo,
+  interfaceNameBytes,
   jumpTo,
   loadMeta,
   loadSocket,
   lookupSet,
   matchCtState,
+  matchCtStatus,
   matchFamily,
+  matchLocalSource,
   rejectAsProhibited,
   rejectWithReset,
   setMark,
-  storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import type { Cidr } from '../../vocabulary/brand.ts';
-import { isHexIn } from '../../vocabulary/net/cidr.ts';
 import { networkIndex } from '../../vocabulary/net/network-index.ts';
+import { isDial } from '../guard/inner-networks.ts';
 import { hooked } from '../hooks.ts';
 import { withoutOpener } from '../shared/flow-keys.ts';
 import { networkSets } from '../shared/network-sets.ts';
@@ -47,117 +53,42 @@ import {
   staysOnLink,
   toAnotherHost,
 } from '../shared/packets.ts';
-import { FAMILIES, ifRouted, peek } from '../shared/select.ts';
-import { otherThanTcp, outOfTunnel, segment, tcp } from '../shared/shortcuts.ts';
-import { tally, tallyMap } from '../shared/tally.ts';
-import { compileLookups, type Lookups, type Row } from './lookups.ts';
+import { FAMILIES, ifRouted } from '../shared/select.ts';
+import {
+  notIntoTunnel,
+  notOutOfTunnel,
+  otherThanTcp,
+  outOfTunnel,
+  segment,
+  tcp,
+} from '../shared/shortcuts.ts';
+import { accessCounts, countRule } from './counters.ts';
+import { compileJudges } from './judges.ts';
+import { admissionChain, logRules, logSets } from './log.ts';
 import { ifWithdrawn, withdrawnSet } from './withdrawn.ts';
 
-/** Counts the new connections of each rule. An entry counts those that it allows, and every host those that it denies. */
-export const accessCounts = (family: IpFamily): NftSet => tallyMap('access', family, ['mark']);
-
 const LIMITED = 'access_limited';
-const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
-/** The register behind the longest key. */
-const SPARE = 12;
+const UPLINKS = 'access_uplinks';
 
 const rule = (comment: string, ...expressions: readonly NftExpression[]): NftRule => ({
   comment,
   expressions,
 });
-const count = (family: IpFamily) => tally(accessCounts(family).name, family, 1);
 const refuse = goTo('access_refuse');
 const related = rule('a helper expects it', ...matchCtState('related'), accept);
 
-/** The ways in which a rule can match a sender. */
-type Kind = 'address' | 'peer' | 'site' | 'self' | 'answer';
-
-/** `addresses`: those in hex with which the exits see this host's own programs. */
-function sendersOf(access: DesiredAccess, addresses: readonly string[]) {
-  const isOwnSite = ({ origins }: PolicyRule) => access.site !== undefined && origins.includes(access.site);
-  return {
-    address: ({ sources }) => sources,
-    answer: ({ sources }) => sources,
-    peer: ({ origins }) => {
-      const named = new Set<string | undefined>(origins);
-      return access.peers.flatMap(({ site, mark }) => (named.has(site) ? mark : []));
-    },
-    site: (one) => (isOwnSite(one) ? EVERYWHERE : []),
-    self: ({ sources }) =>
-      EVERYWHERE.filter((all) => addresses.some((hex) => isHexIn([all], hex) && isHexIn(sources, hex))),
-  } satisfies Record<Kind, (one: PolicyRule) => Row['senders']>;
-}
-
-/** The order within a run of rules with one action does not matter. */
-function runsOf(rules: readonly PolicyRule[]): readonly (readonly [PolicyRule, ...PolicyRule[]])[] {
-  const runs: [PolicyRule, ...PolicyRule[]][] = [];
-  for (const one of rules) {
-    const last = runs.at(-1);
-    if (last?.[0].action === one.action) last.push(one);
-    else runs.push([one]);
-  }
-  return runs;
-}
-
-/** The chain returns for a connection that may pass. */
-interface Judge {
-  readonly name: string;
-  readonly kinds: readonly Kind[];
-  readonly allows: 'counted' | 'uncounted' | 'ignored';
-  /** The chain that judges a denied packet again. */
-  readonly appeal?: string;
-}
-
-const JUDGES: readonly Judge[] = [
-  { name: 'access_listed_client', kinds: ['address'], allows: 'counted' },
-  { name: 'access_other_client', kinds: ['address', 'site'], allows: 'counted' },
-  { name: 'access_other_own', kinds: ['address', 'site', 'self'], allows: 'counted' },
-  { name: 'access_listed_arrival', kinds: ['address'], allows: 'uncounted' },
-  { name: 'access_other_arrival', kinds: ['address', 'peer'], allows: 'uncounted' },
-  { name: 'access_answer', kinds: ['answer'], allows: 'uncounted', appeal: 'access_listed_arrival' },
-  { name: 'access_forged', kinds: ['address', 'peer'], allows: 'ignored' },
-];
-
-function compileJudges(access: DesiredAccess, addresses: readonly string[]) {
-  const senders = Object.entries(sendersOf(access, addresses));
-  const runs = runsOf(access.rules).map((run, at) => {
-    const { action } = run[0];
-    const lookups = senders.map(([kind, of]): [string, Lookups] => [
-      kind,
-      compileLookups(
-        `${action}${at}_${kind === 'answer' ? 'address' : kind}`,
-        run.map((one) => ({ ...one, senders: of(one) })),
-        kind === 'answer' ? 'answer' : 'packet',
-      ),
-    ]);
-    return { action, lookups: new Map(lookups) };
-  });
-  const rulesOf = ({ kinds, allows, appeal }: Judge): readonly NftRule[] =>
-    runs.flatMap(({ action, lookups }) =>
-      kinds
-        .flatMap((kind) => lookups.get(kind)?.tests ?? [])
-        .flatMap(({ name, family, match }) => {
-          if (action === 'deny' && appeal) return rule(name, ...peek(match, SPARE), goTo(appeal));
-          // A full map of counts would end the rule, so the refusal is in a chain of its own.
-          if (action === 'deny') return rule(name, ...match, storeMeta('mark'), goTo('access_denied'));
-          if (allows === 'ignored') return [];
-          const counting = allows === 'counted' ? count(family) : [];
-          return rule(name, ...peek(match, SPARE), ...counting, verdict('return'));
-        }),
-    );
-  return {
-    sets: runs.flatMap(({ lookups }) => [...lookups.values()].flatMap(({ sets }) => sets)),
-    chains: JUDGES.map((judge) => ({ name: judge.name, rules: rulesOf(judge) })),
-  };
-}
+const onUplink = (side: 'iifname' | 'oifname') => [loadMeta(side), lookupSet(UPLINKS)];
 
 const refusalChains: readonly NftChain[] = [
+  admissionChain,
+  { name: 'access_log', rules: logRules(FAMILIES, [loadMeta('mark')]) },
   {
     name: 'access_denied',
     rules: [
       ...FAMILIES.map((family) =>
-        rule(`count, ${family}`, ...matchFamily(family), loadMeta('mark'), ...count(family)),
+        rule(`count, ${family}`, ...matchFamily(family), loadMeta('mark'), ...countRule(family)),
       ),
+      rule('the access log', jumpTo('access_log')),
       rule('the mark had the number of its rule', ...setMark(0), refuse),
     ],
   },
@@ -165,6 +96,8 @@ const refusalChains: readonly NftChain[] = [
     name: 'access_refuse',
     rules: [
       rule('out of a tunnel', ...outOfTunnel, verdict('drop')),
+      // A reset for a stray segment could end a connection that is allowed.
+      rule('invalid', ...matchCtState('invalid'), verdict('drop')),
       ...ifSigned(rejectAsProhibited()),
       rule('refuse TCP', ...tcp, rejectWithReset()),
       rule('refuse other protocols', rejectAsProhibited()),
@@ -203,6 +136,10 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
   const onward = networkSets(
     'access_onward',
     onwardNetworks(desired).map((cidr) => ({ cidr })),
+  );
+  const own = networkSets(
+    'access_own_site',
+    access.own.map((cidr) => ({ cidr })),
   );
   const toOtherSite = onward
     .lookups('dest')
@@ -272,6 +209,32 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
     },
     bySource('access_by_limited', 'access_forged', 'access_other_arrival'),
     bySource('access_by_full', fromListed, 'access_other_arrival'),
+    {
+      name: 'access_translated',
+      rules: listed
+        .lookups('dest')
+        .map(({ name, match }) => rule(`it now leads to ${name}`, ...match, goTo('access_peer'))),
+    },
+    {
+      name: 'access_translated_dial',
+      rules: listed
+        .lookups('dest')
+        .map(({ name, match }) => rule(`it now leads to ${name}`, ...match, goTo('access_listed_arrival'))),
+    },
+    {
+      name: 'access_uplink',
+      rules: [
+        rule('an error, or a helper expects it', ...matchCtState('related'), verdict('return')),
+        // A gateway beside its router has one interface for both sides.
+        ...own
+          .lookups('dest')
+          .map(({ name, match }) =>
+            rule(`to ${name}`, ...onUplink('iifname'), ...match, goTo('access_inbound')),
+          ),
+        rule('to the internet', ...onUplink('oifname'), goTo('access_outbound')),
+        rule('from the internet', ...onUplink('iifname'), ...notIntoTunnel, goTo('access_inbound')),
+      ],
+    },
     { name: 'access_from_site', rules: [...toOtherSite, asRequest] },
     {
       name: 'access_onward',
@@ -290,11 +253,46 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
     ...listed.sets,
     ...granted.sets,
     ...onward.sets,
+    ...own.sets,
+    ...logSets,
+    {
+      name: UPLINKS,
+      keyTypes: ['ifname'],
+      elements: (access.uplink?.interfaces ?? []).map((name) => ({ key: interfaceNameBytes(name) })),
+    } satisfies NftSet,
     devicesSet(
       LIMITED,
       limited.map(({ mark }) => mark),
     ),
     ...FAMILIES.flatMap((family) => [accessCounts(family), withdrawnSet(family)]),
   ];
-  return { chains, sets: [...new Map(sets.map((set) => [set.name, set])).values()] };
+  const isTranslated = matchCtStatus({ dnat: true, confirmed: false });
+  const toUplink = [...notOutOfTunnel, jumpTo('access_uplink')];
+  /** The first rules of the guard's filter chains. */
+  const first = {
+    prerouting: [
+      rule(
+        'access rules, behind destination NAT',
+        ...isTranslated,
+        ...outOfTunnel,
+        jumpTo('access_translated'),
+      ),
+    ],
+    output: [
+      rule(
+        "access rules, for a dial with a client's address",
+        ...isTranslated,
+        ...isDial,
+        ...matchLocalSource('!='),
+        jumpTo('access_translated_dial'),
+      ),
+    ],
+    forward: access.uplink
+      ? [
+          rule('access rules, for a first packet', ...matchCtStatus({ confirmed: false }), ...toUplink),
+          rule('the same, without a connection', ...matchCtState('invalid', 'untracked'), ...toUplink),
+        ]
+      : [],
+  };
+  return { chains, first, sets: [...new Map(sets.map((set) => [set.name, set])).values()] };
 }

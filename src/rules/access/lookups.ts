@@ -180,6 +180,8 @@ export function compileLookups(prefix: string, rows: readonly Row[], view: View 
   const maps = new Map<string, Shape & { readonly elements: Map<string, NftElement> }>();
   for (const family of FAMILIES)
     for (const row of rows) {
+      // Most rules have no sender of a given kind or family.
+      if (!row.senders.some((one) => typeof one === 'number' || familyOf(one) === family)) continue;
       const data = hostWord(counterOf(row.key));
       const kinds = trafficOf(row, family);
       const [senders, destinations] = sidesOf(row, family, kinds.length, view);

@@ -55,6 +55,17 @@ const field = (value: number, bytes: number): string =>
     .padStart(2 * bytes, '0')
     .padEnd(8, '0');
 
+export function readWithdrawnKey(key: string): Direction {
+  const digits = (key.length - 24) / 2;
+  const number = (at: number, bytes: number) =>
+    Number.parseInt(key.slice(2 * digits + 8 * at).slice(0, 2 * bytes), 16);
+  const protocol = number(0, 1);
+  return {
+    ...{ source: key.slice(0, digits), destination: key.slice(digits, 2 * digits), protocol },
+    ...(hasPorts(protocol) && { sourcePort: number(1, 2), port: number(2, 2) }),
+  };
+}
+
 /** None for a protocol whose reply opens no flow, such as ICMP. */
 export function withdrawnKeys({
   source,

@@ -77,9 +77,11 @@ interface Forwarding {
   /** Turn the mark of a service into that of its socket. */
   readonly toSocketMark: readonly NftRule[];
   readonly stamp: readonly NftRule[];
+  /** Accept the further SYNs that the tunnel carries. */
+  readonly spilled: readonly NftRule[];
 }
 
-export function compileForwarded({ services, queue, listenPort, toSocketMark, stamp }: Forwarding): {
+export function compileForwarded({ services, queue, listenPort, toSocketMark, stamp, spilled }: Forwarding): {
   readonly sets: readonly NftSet[];
   readonly chains: readonly NftChain[];
 } {
@@ -101,6 +103,7 @@ export function compileForwarded({ services, queue, listenPort, toSocketMark, st
               rule('out of a tunnel', ...outOfTunnel, accept),
               rule('its first SYN has left this host', ...matchCtStatus({ confirmed: true }), accept),
               ...ifSigned(accept),
+              ...spilled,
               rule('captured', ...matchKind(MARK.tunnel), goTo('offer')),
               rule('the same, with another mark', ...tunneled, goTo('offer')),
             ],

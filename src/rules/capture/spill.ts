@@ -11,6 +11,7 @@ import {
   goTo,
   hostWord,
   jumpTo,
+  loadCt,
   loadCtTuple,
   loadMeta,
   loadPayload,
@@ -78,6 +79,20 @@ export const spillRules: readonly NftRule[] = [
     ],
   })),
 ];
+
+/** The relay would hide such a connection from the helper at its exit, and the access rules would refuse those that the helper expects. */
+export const ifHelped = (...then: readonly NftExpression[]): readonly NftRule[] => [
+  { comment: 'a helper reads it', expressions: [loadCt('helper'), compare('!=', '00'.repeat(16)), ...then] },
+  { comment: 'a helper has expected it', expressions: [...matchCtStatus({ expected: true }), ...then] },
+];
+
+/** For a SYN with the mark of its service. */
+export const spillHelped = ifHelped(
+  loadMeta('mark'),
+  lookupSet(SIGNED),
+  ...matchCtStatus({ dnat: false }),
+  spill,
+);
 
 /** For output, where the connection of a repeated SYN is captured already. */
 export const spillOwnRepeat: readonly NftRule[] = FAMILIES.map((family) => ({

@@ -87,7 +87,7 @@ import {
 } from './late-answers.ts';
 import { agentChains, outputChain } from './output.ts';
 import { arrivingShortcuts, filteredShortcuts } from './shortcuts.ts';
-import { compileSpill, ifSignedSyn, noteSpill, spillRules } from './spill.ts';
+import { compileSpill, ifHelped, ifSignedSyn, noteSpill, spillHelped, spillRules } from './spill.ts';
 import { earlyAnswersChain, stampSyn } from './stamp.ts';
 
 /**
@@ -174,7 +174,14 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   );
   const [toSocketMark, stamp] = [inputRules(hasInterfaces), options.stampsSyns ? [stampSyn] : []];
   const forwarded = applies
-    ? compileForwarded({ services, queue, listenPort, toSocketMark, stamp })
+    ? compileForwarded({
+        services,
+        queue,
+        listenPort,
+        toSocketMark,
+        stamp,
+        spilled: desired.access ? ifHelped(...matchKind(MARK.tunnel), accept) : [],
+      })
     : undefined;
   const sets = [
     ...spill.sets,
@@ -188,7 +195,13 @@ function captureTemplate(desired: DesiredFirewall, options: RulesetOptions): Tem
   const chains = [
     preroutingChain(options, { hasInterfaces, hasResting, hasGuard }),
     ...openChains([toEngine], options.listenPort),
-    { name: 'claimed', rules: applies ? [...checkAttempt, ...routeToTunnel] : [...spillRules, toEngine] },
+    {
+      name: 'claimed',
+      rules: [
+        ...(desired.access ? spillHelped : []),
+        ...(applies ? [...checkAttempt, ...routeToTunnel] : [...spillRules, toEngine]),
+      ],
+    },
     ...spill.chains,
     ...(forwarded?.chains ?? []),
     loopedChain,

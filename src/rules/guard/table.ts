@@ -348,10 +348,12 @@ const verdictChains = (
   protection: ReturnType<typeof compileProtection>,
   strays: readonly NftRule[],
   resetUnknown: readonly NftRule[],
+  access: ReturnType<typeof compileAccess>['first'] | undefined,
 ): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
     rules: [
+      ...(access?.prerouting ?? []),
       ...shortcuts.prerouting,
       { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
       { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
@@ -364,6 +366,7 @@ const verdictChains = (
   {
     ...hooked('guard', 'forward'),
     rules: [
+      ...(access?.forward ?? []),
       shortcuts.unclaimed('ipv4'),
       intoTunnel,
       shortcuts.delivered,
@@ -373,7 +376,10 @@ const verdictChains = (
       toRefusal,
     ],
   },
-  { ...hooked('guard', 'output'), rules: [claimed, ...FAMILIES.map(shortcuts.unclaimed), toRefusal] },
+  {
+    ...hooked('guard', 'output'),
+    rules: [...(access?.output ?? []), claimed, ...FAMILIES.map(shortcuts.unclaimed), toRefusal],
+  },
   {
     ...hooked('guard', 'postrouting'),
     rules: [
@@ -427,8 +433,11 @@ export function guardTemplate(
   const access = desired.access && compileAccess(desired, desired.access, shownAddresses);
   const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
   if (refused.length === 0 && !isExit && !desired.protection) {
-    const stateless = { ...hooked('guard', 'prerouting'), rules: [checkStateless] };
-    const chains = access && [...access.chains, stateless];
+    const hooks = (['prerouting', 'forward', 'output'] as const).flatMap((hook) => {
+      const rules = [...(access?.first[hook] ?? []), ...(hook === 'prerouting' ? [checkStateless] : [])];
+      return rules.length > 0 ? { ...hooked('guard', hook), rules } : [];
+    });
+    const chains = access && [...access.chains, ...hooks];
     return chains && finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels);
   }
   const shape = {
@@ -485,7 +494,14 @@ export function guardTemplate(
         [
           ...evidenceChains(shape, arriving, declared, shortcuts, guardsIpv6 ? [] : [onlyIpv4]),
           ...arriving.chains,
-          ...verdictChains(shape, shortcuts, protection, strays.check, isExit ? declared.resetUnknown : []),
+          ...verdictChains(
+            shape,
+            shortcuts,
+            protection,
+            strays.check,
+            isExit ? declared.resetUnknown : [],
+            access?.first,
+          ),
           ...inner.chains,
         ],
         guardsIpv6,

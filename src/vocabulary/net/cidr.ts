@@ -62,6 +62,9 @@ export function cidrOfBits(bits: Bits): Cidr {
   return `${format(bytes?.map((byte) => Number.parseInt(byte, 2)) ?? [])}/${bits.length - 1}` as Cidr;
 }
 
+export const addressOfHex = (hex: string): string =>
+  format(hex.match(/../g)?.map((byte) => Number.parseInt(byte, 16)) ?? []);
+
 /** The network that an address is in; both in hex. */
 export function networkHex(address: string, length: number): string {
   const digits = Math.floor(length / 4);
@@ -86,6 +89,15 @@ export function checkNetwork(text: string): Checked {
     return { fault: `${text} has host bits set; the network is ${canonical}` };
   const reserved = reservedFor(family, bytes, length);
   return reserved === undefined ? { cidr: canonical as Cidr } : { fault: `${text} is ${reserved}` };
+}
+
+/** The same, but a single address needs no prefix length. Undefined if the text has no address, in any notation. */
+export function checkAddresses(text: string): Checked | undefined {
+  const checked = checkNetwork(text);
+  const single = checkNetwork(`${text}/${text.includes(':') ? 128 : 32}`);
+  const faultOf = (one: Checked): string => ('fault' in one ? one.fault : '');
+  if (faultOf(checked).endsWith(NO_CIDR)) return undefined;
+  return faultOf(checked).includes(NO_LENGTH) ? single : checked;
 }
 
 /** The address of an interface with its prefix length, in canonical form. */
@@ -171,6 +183,22 @@ function lengthAdvice(bytes: readonly number[], use: Use): string {
   return `for a network write ${address}/${used === 0 ? 0 : link} or its real length, and ${single}`;
 }
 
+const NO_CIDR = 'is not a CIDR; write it like 10.1.0.0/16 or 2001:db8::/32';
+const NO_LENGTH = 'lacks a prefix length';
+
+/** The advice for a wildcard, a range, or an address with a port. */
+function otherNotation(text: string): string | undefined {
+  const isAddress = (one: string): boolean =>
+    ipaddr.IPv4.isValidFourPartDecimal(one) || ipaddr.IPv6.isValid(one);
+  const fixed = /^((?:\d+\.){1,3})\*(?:\.\*){0,2}$/.exec(text)?.[1]?.split('.').slice(0, -1);
+  const network = [...(fixed ?? []), '0', '0', '0'].slice(0, 4).join('.');
+  if (fixed && isAddress(network)) return `${text} has a wildcard; write ${network}/${8 * fixed.length}`;
+  const [, first = ''] = /^([^\s-]+) ?- ?[\da-f.:]+$/i.exec(text) ?? [];
+  if (isAddress(first)) return `${text} is a range; write it as one or more networks, such as 10.1.0.8/29`;
+  const [, host = ''] = /^\[(.+)\]:\d+$/.exec(text) ?? /^([\d.]+):\d+$/.exec(text) ?? [];
+  return isAddress(host) ? `${text} has a port; give only the address ${host} here` : undefined;
+}
+
 /** Four decimal parts without leading zeros; no zone; no IPv4 inside IPv6 that would hide its family. */
 function parse(text: string, use: Use = 'network'): Parsed | { readonly fault: string } {
   const plain = parseIpv4(text);
@@ -178,12 +206,11 @@ function parse(text: string, use: Use = 'network'): Parsed | { readonly fault: s
   const [address = '', digits, more] = text.split(/\/| (?=\d+\.)/);
   const isV4 = ipaddr.IPv4.isValidFourPartDecimal(address) && !/(^|\.)0\d/.test(address);
   const isV6 = address.includes(':') && !address.includes('%') && ipaddr.IPv6.isValid(address);
-  if (!isV4 && !isV6)
-    return { fault: `${JSON.stringify(text)} is not a CIDR; write it like 10.1.0.0/16 or 2001:db8::/32` };
+  if (!isV4 && !isV6) return { fault: otherNotation(text) ?? `${JSON.stringify(text)} ${NO_CIDR}` };
   const family: Family = isV4 ? 'ipv4' : 'ipv6';
   const bytes = ipaddr.parse(address).toByteArray();
   const bits = bytes.length * 8;
-  if (digits === undefined) return { fault: `${text} lacks a prefix length; ${lengthAdvice(bytes, use)}` };
+  if (digits === undefined) return { fault: `${text} ${NO_LENGTH}; ${lengthAdvice(bytes, use)}` };
   if (isV4 && more === undefined && ipaddr.IPv4.isValidFourPartDecimal(digits)) {
     const length = lengthOfMask(digits);
     if (length === undefined)

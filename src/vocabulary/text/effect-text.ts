@@ -9,6 +9,7 @@ export const EFFECT_WORDS: Readonly<Record<EffectKind, string>> = {
   refused: 'rejected',
   moved: 'different exit',
   carried: 'newly carried',
+  allowed: 'newly allowed on the uplink',
   failover: 'different failover',
 };
 

@@ -10,28 +10,35 @@ export const within = (address, cidr) => {
   return one.kind() === network[0].kind() && one.match(network);
 };
 
+export const GROUP = 'tills';
+/** The last host of each office. */
+export const tillsOf = (office, families) =>
+  families.map((one) => `${hostsOf(office).at(-1).address(one)}/${one === 4 ? 32 : 128}`);
+
 export function passes({ offices }: Company, rules, { source, destination, protocol, port }): boolean {
   const isAt = (office, address) => networksOf(office, [4, 6]).some((cidr) => within(address, cidr));
   const sitesOf = (end) =>
     end === 'branches' ? offices.slice(1) : offices.filter(({ name }) => name === end);
   const has = (address) => (end) =>
     end === 'all' ||
+    (end === GROUP && offices.some((one) => tillsOf(one, [4, 6]).some((cidr) => within(address, cidr)))) ||
     (end.includes('/') ? within(address, end) : sitesOf(end).some((one) => isAt(one, address)));
   const hasPort = (range) => range.split('-')[0] <= port && port <= range.split('-').at(-1);
   const matches = (action) => (rule) =>
     rule.action === action &&
+    !rule.log_only &&
     rule.from.some(has(source)) &&
     rule.to.some(has(destination)) &&
     (rule.protocol ?? protocol) === protocol &&
     (!rule.ports || (protocol !== 'icmp' && rule.ports.split(',').some(hasPort)));
-  return !rules.some(matches('deny')) || rules.some(matches('allow'));
+  return !rules.some(matches('block')) && (!rules.some(matches('deny')) || rules.some(matches('allow')));
 }
 
 export function drawRules({ offices, families }: Company, random) {
   const pick = (list) => list[Math.floor(random.fraction() * list.length)];
   const kinds = [
     ['all', 'branches'],
-    offices.map(({ name }) => name),
+    [GROUP, ...offices.map(({ name }) => name)],
     offices.flatMap((office) => networksOf(office, families)),
     offices
       .flatMap(hostsOf)
@@ -55,8 +62,10 @@ export function drawRules({ offices, families }: Company, random) {
     ...Array.from({ length: 6 }, () => draw('allow')),
     wide,
     ...Array.from({ length: 4 }, () => draw('deny')),
+    draw('block'),
+    { ...draw(pick(['deny', 'block'])), log_only: true },
   ];
 }
 
-export const ruleText = ({ action, from, to, protocol, ports }) =>
-  `${action} ${from} to ${to} ${protocol ?? ''} ${ports ?? ''}`;
+export const ruleText = ({ action, from, to, protocol, ports, log_only }) =>
+  `${action}${log_only ? ' (log only)' : ''} ${from} to ${to} ${protocol ?? ''} ${ports ?? ''}`;

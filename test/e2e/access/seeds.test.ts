@@ -15,7 +15,7 @@ import { buildOffices, namespaceOf } from '../routed/wiring.ts';
 import { read } from '../scenes/answers.ts';
 import { applied } from '../scenes/barrier.ts';
 import { bootstrap, callerOf, createIssuer, eventually, joinThrough } from '../scenes/cluster.ts';
-import { drawRules, PORTS, passes, ruleText, within } from './rules.ts';
+import { drawRules, GROUP, PORTS, passes, ruleText, tillsOf, within } from './rules.ts';
 
 const HERE = import.meta.dirname;
 const IGNORES_RULES = [
@@ -54,7 +54,11 @@ async function connectSites(lab, company: Company) {
   for (const branch of members.slice(1)) await joinThrough(branch, members[0]);
   await applied(members);
   for (const [at, office] of company.offices.entries()) {
-    const site = { name: office.name, networks: networksOf(office, company.families) };
+    const site = {
+      name: office.name,
+      networks: networksOf(office, company.families),
+      groups: tillsOf(office, company.families).map((cidr) => `${GROUP}=${cidr}`),
+    };
     await call('POST', '/v1/sites', { ...site, gateway_ids: [members[at].identity.peer_id] });
   }
   await call('POST', '/v1/sites/connect');
@@ -136,7 +140,7 @@ async function play(t: Test, seed: number): Promise<void> {
     for (const rule of drawRules(company, random)) {
       const { agent, token } = members[0];
       const { status, text } = await agent.request('POST', '/v1/access-rules', { token, body: rule });
-      // It may be a duplicate, or have no family in common.
+      // It may be a duplicate, change nothing, or have no family in common.
       if (status === 201) next.push({ ...rule, key: JSON.parse(text).key });
     }
     for (const { key } of old.toReversed()) await call('DELETE', `/v1/access-rules/${key}`);
@@ -180,18 +184,27 @@ async function play(t: Test, seed: number): Promise<void> {
     const totals = async () => {
       const used = await Promise.all(members.map((one) => read(one, '/v1/usage/access-rules')));
       const counted = (action) => (use) =>
-        rules.some(({ key, ...rule }) => key === use.key && rule.action === action);
+        rules.some(
+          ({ key, ...rule }) =>
+            key === use.key && !rule.log_only && (rule.action === 'allow') === (action === 'allow'),
+        );
       return ['allow', 'deny'].map((action) =>
         used
           .flatMap((one) => one.rules.filter(counted(action)))
           .reduce((sum, one) => sum + one.connections, 0),
       );
     };
-    const before = await totals();
+    const logged = async () =>
+      (await Promise.all(members.map((one) => read(one, '/v1/access-log'))))
+        .flatMap(({ entries }) => entries)
+        .filter(({ log_only }) => !log_only)
+        .reduce((sum, one) => sum + one.connections, 0);
+    const [before, loggedBefore] = [await totals(), await logged()];
     const flows = Array.from({ length: PROBES / 3 }, () => drawFlow());
     await tell('probe', wordsOf(flows));
     const matched = flows.filter((flow) => passes(company, [...rules, DENY_ALL], flow));
     const grown = (await totals()).map((total, at) => total - before[at]);
+    t.equal((await logged()) - loggedBefore, grown[1], 'the log has each refusal');
     t.same(grown, [matched.length, flows.filter((flow) => !isAllowed(flow)).length], `the counts: ${grown}`);
   }
 
@@ -230,7 +243,11 @@ async function play(t: Test, seed: number): Promise<void> {
         [...texts].find((text) => cause.test(text)),
         cause,
       );
-    await call('PUT', `/v1/sites/${id}`, { networks, local_networks: [] });
+    await call('PUT', `/v1/sites/${id}`, {
+      networks,
+      local_networks: [],
+      groups: tillsOf(office, families).map((cidr) => `${GROUP}=${cidr}`),
+    });
     await applied(members);
 
     const flow = flows.find((one) => isAllowed(one) && one.from.office === office);

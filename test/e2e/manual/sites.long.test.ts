@@ -71,9 +71,10 @@ t.test('restrict access', LIMIT, async (t) => {
   await follow('access-rules.md', 'Let the tills', places);
   await isDenied('10.91.3.2');
   await reaches('10.91.3.2:443');
-  await follow('access-rules.md', 'Find out why', places);
+  await follow('access-rules.md', 'Find out who', places);
   await deleteRules();
-  for (const section of ['Keep guests out', 'Deny by default', 'Restrict internet'])
+  await follow('access-rules.md', 'Deny by default');
+  for (const section of ['Restrict internet', 'Grant access', 'Cut off a host'])
     await follow('access-rules.md', section);
   await isDenied('10.91.5.2:443');
   await reaches('10.91.3.2:443');

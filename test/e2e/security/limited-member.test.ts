@@ -167,6 +167,7 @@ t.test('a limited member', { timeout: 300_000 }, async (t) => {
       reportSharedAddress: [['/v1/sites/shared-address', { held: true }]],
       releaseNetworks: [['/v1/sites/release', { networks: ['10.99.0.0/16'] }]],
       addAccessRule: [['/v1/access-rules', { action: 'allow', from: ['all'], to: ['all'] }]],
+      enforceAccessRule: [['/v1/access-rules/1/enforce']],
       deleteAccessRule: [['/v1/access-rules/1']],
       renameCredential: [[`/v1/credentials/${hq.identity.client_id}`, { name: 'mine' }]],
       revokeCredential: [[`/v1/credentials/${shop.identity.client_id}`]],

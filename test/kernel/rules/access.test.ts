@@ -51,12 +51,14 @@ function passes(rules, [arrival, source, destination, port]): boolean {
   const isSender = (end) => has(source)(end) || ((isForged || !siteOf(source)) && isNamed(end, origin));
   const matches = (action) => (rule) =>
     rule.action === action &&
+    !rule.log_only &&
     rule.from.some(isSender) &&
     rule.to.some(has(destination)) &&
     (rule.protocol ?? 'udp') === 'udp' &&
     (rule.ports ?? '0-65535')
       .split(',')
       .some((range) => range.split('-')[0] <= port && port <= range.split('-').at(-1));
+  if (rules.some(matches('block'))) return false;
   return !rules.some(matches('deny')) || (!isForged && rules.some(matches('allow')));
 }
 
@@ -104,8 +106,9 @@ for (const [seed, isSites] of [
       ['10.0.0.128/25', '10.1.0.0/16', '10.1.2.9/32', '10.0.0.0/8', 'fd01::/64', 'fd00::/8', '10.7.0.0/16'],
     ];
     const ends = () => [...new Set([pick(pick(kinds)), pick(pick(kinds))])];
-    const rules = Array.from({ length: 12 }, (_, at) => ({
-      action: at < 6 ? 'allow' : 'deny',
+    const rules = Array.from({ length: 16 }, (_, at) => ({
+      action: at < 6 ? 'allow' : [12, 13].includes(at) ? 'block' : 'deny',
+      ...(at > 12 && { log_only: true }),
       from: ends(),
       to: ends(),
       protocol: pick([null, null, 'udp', 'tcp']),

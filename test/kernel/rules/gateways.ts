@@ -68,10 +68,19 @@ export const withRules = (configure, rules) => (t) => {
   const host = configure(t);
   const idOf = (end) => host.views.sites().all.find(({ name }) => name === end)?.id ?? end;
   host.given(
-    ...rules.map(({ action, from, to, protocol = null, ports = null }, at) => ({
-      type: 'access.rule_added',
+    ...rules.map(({ action, from, to, protocol = null, ports = null, ...limits }, at) => ({
+      type: 'access.extended_rule_added',
       entity: `rule_${String(at).padStart(26, '0')}`,
-      data: { number: at + 1, action, from: from.map(idOf), to: to.map(idOf), protocol, ports, reason: null },
+      data: {
+        number: at + 1,
+        action,
+        from: from.map(idOf),
+        to: to.map(idOf),
+        protocol,
+        ports,
+        reason: null,
+        ...limits,
+      },
     })),
   );
   return host;
@@ -102,6 +111,12 @@ export const GATEWAYS = {
   'entry-access': withRules(oneWay('entry', 'direct'), [
     { action: 'deny', from: ['10.0.0.128/25'], to: ['all'] },
     { action: 'allow', from: ['10.0.0.128/25'], to: ['10.1.0.9/32'], protocol: 'tcp', ports: '443' },
+  ]),
+  'hub-access': withRules(offices(['10.0.0.0/24'], { paris: ['10.1.0.0/24'] }), [
+    { action: 'block', from: ['10.0.0.7/32'], to: ['all', 'internet'] },
+    { action: 'allow', from: ['hq'], to: ['internet'], protocol: 'tcp', ports: '443' },
+    { action: 'deny', from: ['internet'], to: ['hq'], protocol: 'udp' },
+    { action: 'deny', from: ['hq'], to: ['paris'], log_only: true },
   ]),
 };
 

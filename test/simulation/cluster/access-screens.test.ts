@@ -26,7 +26,15 @@ const COMMANDS = [
   [0, 'access deny --from branches --to hq --ports 23'],
   [0, 'sites delete rome --yes'],
   [0, 'access delete 5'],
-  [0, 'access deny --from 10.91.2.128/25 --to london'],
+  [2, 'access deny --from 10.91.2.130 --to hq'],
+  [0, 'access block --from 10.91.2.130 --to all,internet --dry-run'],
+  [0, 'sites update london --groups tills=10.91.2.0/26'],
+  [0, 'access deny --from tills --to hq --log-only --expires 2026-06-01T12:00Z'],
+  [0, 'which 10.91.1.9 --from 10.91.2.9 --port 22'],
+  [0, 'access list'],
+  [0, 'access log'],
+  [0, 'access enforce 6 --dry-run'],
+  [0, 'access enforce 6'],
 ];
 
 t.test('the life of access rules', (t) =>

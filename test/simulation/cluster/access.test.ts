@@ -46,6 +46,16 @@ for (const seed of seeds('1'))
         const rule = (fraction() < 0.25 && pick(known)) || drawRule(plan, WORKLOADS, pick);
         const isRepeat = [...rules.values()].some((one) => textOf(one) === textOf(rule));
         const { status, text } = await request(site, 'POST', PATH, { body: rule });
+        if (status === 400 && /would change nothing/.test(text)) {
+          const fates = (all) =>
+            WORKLOADS.flatMap((one) => PLANES.map((plane) => isDenied(plan, all, one, plane)));
+          t.same(
+            fates([...rules.values(), rule]),
+            fates([...rules.values()]),
+            `${textOf(rule)} changes nothing`,
+          );
+          return;
+        }
         t.equal(status, isRepeat ? 409 : 201, `${textOf(rule)} on ${site}`);
         if (!isRepeat) rules.set(JSON.parse(text).key, rule);
       }

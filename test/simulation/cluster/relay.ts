@@ -168,7 +168,7 @@ export function createRelay(
       return usage.take();
     },
     forgetFailedDials() {},
-    takeDenials: () => new Map(),
+    takeDenials: () => [],
     takeFailures: () =>
       failures.splice(0).map(({ at, ...one }) => ({
         ...one,

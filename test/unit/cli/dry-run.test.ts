@@ -58,6 +58,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
   await run('sites connect');
   await run('sites update bergen --remove-networks 172.16.8.0/24');
   await run('access deny --from all --to 10.3.0.9');
+  await run('access deny --from hq --to internet --log-only');
   const closed = /rejected: any -> 172\.16\.1\.0\/24/;
   const gone =
     /rejected: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> rejected .*released[\s\S]*A specific route/;
@@ -83,12 +84,14 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'services delete': ['web', gone],
     'access deny': [
       '--from hq --to 10.2.0.0/24',
-      /rejected: any -> 10\.2\.0\.0\/24 at .*\n.*denied by access rule 2/,
+      /rejected: any -> 10\.2\.0\.0\/24 at .*\n.*denied by access rule 3/,
     ],
     'access allow': [
       '--from hq --to all --ports 22',
       /newly carried: any -> 10\.3\.0\.9\/32 \(TCP 22; UDP 22\)/,
     ],
+    'access block': ['--from hq --to 10.2.0.0/24', /rejected: any -> 10\.2\.0\.0\/24 at/],
+    'access enforce': ['2', /rejected: any -> 1\.0\.0\.0\/8 at/],
     'access delete': ['1', /newly carried: any -> 10\.3\.0\.9\/32 at/],
     'sites create': ['oslo-2 --networks 172.16.2.0/24', /newly carried: any -> 172\.16\.2\.0\/24 at bergen/],
     'sites update': ['bergen --networks 172.16.9.0/24', closed],

@@ -68,9 +68,19 @@ t.test('bad input is refused', async (t) => {
   add('deny', 'paris rome', 'hq');
   const many = Array.from({ length: 65 }, (_, n) => `10.9.${n}.0/24`).join(' ');
   const cases = [
-    ['pariss', 'all', {}, /no site "pariss". Did you mean paris\?/],
+    ['pariss', 'all', {}, /"pariss" is no site, group or address. Did you mean paris\?/],
     ['10.1.0.5/24', 'all', {}, /host bits set; the network is 10.1.0.0\/24/],
-    ['10.1.0', 'all', {}, /is not a CIDR/],
+    ['10.1.0', 'all', {}, /no site, group or address/],
+    ['10.1.0.*', 'all', {}, /has a wildcard; write 10.1.0.0\/24/],
+    ['10.1.0.10-10.1.0.11', 'all', {}, /is a range/],
+    ['10.1.0.9:443', 'all', {}, /has a port; give only the address 10.1.0.9/],
+    ['[fd00::9]:443', 'all', {}, /has a port/],
+    ['10.1.0.0/255.255.255.0', 'all', {}, /has a netmask/],
+    ['127.0.0.1', 'all', {}, /loopback/],
+    ['paris', 'hq', { expires: '2001-01-01' }, /has passed/],
+    ['paris', 'hq', { expires: 'soon' }, /cannot be the end of a rule/],
+    ['paris', 'hq', { expires: '999999999w' }, /cannot be the end of a rule/],
+    ['paris', 'hq', { log_only: true }, /2\.0/],
     ['paris', 'hq', { protocol: 'icmp', ports: '1' }, /ICMP has no ports/],
     ['paris', 'hq', { ports: '0' }, /not a port/],
     [`${PARIS} fd00::/64`, ROME, {}, /never match fd00::\/64, because its other side has only IPv4/],

@@ -58,3 +58,27 @@ t.test('a file adds, replaces and deletes rules, and each change rolls back', as
   });
   matchSnapshot(t, 'compose/access', transcript.take());
 });
+
+t.test('a file has groups and limits, and neither deletes nor revives a rule with an end', async (t) => {
+  const { agent, run, good, write, apply, exported } = await cluster(t);
+  const actions = () => agent.views.accessRules().map(({ action }) => action);
+  const named = [HQ, { ...PARIS, groups: ['tills=10.1.0.64/26'] }, sites[2]];
+  const access = [
+    { action: 'block', from: 'tills', to: 'internet', expires: '2999-01-01T00:00:00.000Z' },
+    { action: 'deny', from: 'all', to: 'all', log_only: true },
+  ];
+  await apply({ sites: named, access: [...access, { ...ALLOW, expires: '2001-01-01T00:00Z' }] });
+  t.match(await exported(), { sites: named });
+  t.strictSame((await exported()).access, access);
+  await good('access allow --from rome --to hq --expires 2h');
+  for (const content of [{ sites: named, access }, { access }]) {
+    t.equal((await run(`compose diff ${write(content)} --prune`)).code, 0);
+    await apply(content);
+  }
+  t.strictSame(actions(), ['block', 'deny', 'allow']);
+  const losing = [ALLOW, { action: 'deny', from: '10.1.0.2', to: '10.0.0.9', protocol: 'tcp', ports: 80 }];
+  t.match(await run(`compose apply ${write({ access: losing })} --yes`), { stderr: /would change nothing/ });
+  t.match(await run(`compose validate ${write({ access: [{ ...ALLOW, expires: '2h' }] })}`), {
+    stderr: /cannot be the end/,
+  });
+});

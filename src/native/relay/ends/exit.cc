@@ -166,7 +166,10 @@ bool Exit::ServeOpen(Link* link, Open* given) {
   }
   if (const AccessRule* rule = access_.policy->Denial(link->session->peer, given->source, *given)) {
     link->timer.Cancel();
-    thread_.Emit("denied", {{"counter", rule->counter}});
+    thread_.Emit("denied", {{"counter", rule->counter},
+                            {"source", AddressText(given->source)},
+                            {"destination", AddressText(given->destination)},
+                            {"port", given->destination_port}});
     Refuse(link, EACCES);
     return true;
   }
