@@ -1,6 +1,7 @@
 /**
- * A seed draws outages, flaps, crashes, power cuts and changes of networks. The history and each figure of the audit report must agree
- * with the test's own probes and capture. `AUDIT_RELEASE=1.11.0` runs that release.
+ * A seed draws outages, flaps, crashes, power cuts, lost LANs, closed firewalls, a bypass at the hub and changes of networks. The history
+ * and each figure of the audit report must agree with the test's own probes and capture, also after a restore of the hub.
+ * `AUDIT_RELEASE=1.11.0` runs that release, which fails.
  */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
@@ -11,7 +12,7 @@ import type { Span } from '../../cluster/contract.ts';
 import { common, moved, type Spans, union, without } from '../../cluster/spans.ts';
 import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
-import { lanOf, publicNetwork, SITES, type Site, watchSites } from './watched-sites.ts';
+import { networksOf, publicNetwork, SERVERS, SITES, type Site, watchSites } from './watched-sites.ts';
 
 /** The manual's accuracy for each end of an outage. */
 const TOLERANCE_MS = 2_000;
@@ -28,23 +29,52 @@ type Sites = Awaited<ReturnType<typeof watchSites>>;
 async function stage(sites: Sites, seed: number) {
   const random = seededRandom(seed);
   const lasts = (least: number, most: number) => sleep(least + random.fraction() * (most - least));
-  const outages: { site: Site; isCrash: boolean; time: number[]; until: number[] }[] = [];
-  const networks = { paris: [lanOf('paris')], rome: [lanOf('rome')] };
+  const outages: { site: Site; cause: string; time: number[]; until: number[] }[] = [];
+  const networks = { paris: networksOf('paris'), rome: networksOf('rome') };
   const owners = new Map<string, Site>();
+  const alarms: { site: Site; cause: string; shown: object }[] = [];
+  const [first, startedAt] = [Date.now(), new Map<Site, number>()];
 
   async function timed(act: () => Promise<unknown>) {
     const before = Date.now();
     await act();
     return [before, Date.now()];
   }
-  async function outage(site: Site, end?: 'crash' | 'power cut') {
+  async function outage(site: Site, end?: 'crash' | 'power cut', leastMs = 5_000) {
     const time = await timed(() => sites.cut(site));
     if (end) await sites.kill(site, end === 'power cut');
-    await lasts(5_000, 10_000);
-    if (end) await sites.start(site);
+    await lasts(leastMs, leastMs + 5_000);
+    if (end) await sites.start(site).then(() => startedAt.set(site, Date.now()));
     const until = await timed(() => sites.mend().then(() => sites.untilAnswered(site)));
-    outages.push({ site, isCrash: end !== undefined, time, until });
+    outages.push({ site, cause: end ? 'agent_crashed' : 'peer-unreachable', time, until });
     await lasts(4_000, 7_000);
+  }
+  /** An agent records a condition only from 30 s after its start, and only if it lasts for 5 s. */
+  async function blackout(site: Site, cause: string, begin: (site: Site) => Promise<() => Promise<unknown>>) {
+    await sleep(Math.max(0, (startedAt.get(site) ?? first) + 30_000 - Date.now()));
+    let undo = async (): Promise<unknown> => undefined;
+    const time = await timed(async () => {
+      undo = await begin(site);
+    });
+    await lasts(8_000, 12_000);
+    alarms.push({ site, cause, shown: await sites.alarms() });
+    outages.push({
+      site,
+      cause,
+      time,
+      until: await timed(() => undo().then(() => sites.untilAnswered(site))),
+    });
+    await lasts(4_000, 7_000);
+  }
+  async function bypassAtHub() {
+    const set = async (value: string) => {
+      for (const name of ['hq-rome', 'paris-hq'])
+        await sites.arctic('services', 'update', name, '--on-failure', value, '--yes');
+    };
+    await set('direct');
+    await outage('rome', undefined, 15_000);
+    await set('reject');
+    await sleep(TOLERANCE_MS);
   }
   async function change(site: keyof typeof networks, add: readonly string[], remove: readonly string[] = []) {
     networks[site] = [...networks[site].filter((one) => !remove.includes(one)), ...add];
@@ -65,6 +95,10 @@ async function stage(sites: Sites, seed: number) {
     () => outage(branch()),
     () => outage(branch(), 'crash'),
     () => outage(branch(), 'power cut'),
+    ...(['hq', branch()] as const).map((site) => () => blackout(site, 'site-lan-unreachable', sites.loseLan)),
+    () => blackout(branch(), 'host-firewall-obstructs', sites.closeFirewall),
+    () => outage('hq'),
+    bypassAtHub,
     async function flap() {
       const site = branch();
       for (let count = 0; count < 3; count += 1) await outage(site);
@@ -85,12 +119,13 @@ async function stage(sites: Sites, seed: number) {
     },
   ].map((step) => ({ step, order: random.fraction() }));
   for (const { step } of steps.sort((a, b) => a.order - b.order)) await step();
-  // The last network leaves for good.
+  // The last network leaves for good, and is released.
   const [site, cidr] = [branch(), publicNetwork(50)];
   await addUsed(site, cidr);
   await change(site, [], [cidr]);
+  await sites.arctic('sites', 'release', cidr, '--yes');
   await sleep(5_000);
-  return { outages, owners };
+  return { outages, owners, alarms };
 }
 
 async function checkHistory(
@@ -100,11 +135,11 @@ async function checkHistory(
   truth: Awaited<ReturnType<typeof stage>>['outages'],
 ) {
   const { entries } = JSON.parse((await sites.arctic('history', '--since', iso(since), '--json')).stdout);
-  const outages = entries.filter(({ cause }) => ['peer-unreachable', 'agent_crashed'].includes(cause));
+  const outages = entries.filter(({ cause }) => truth.some((one) => one.cause === cause));
   const said = entries.map(({ time, until, text }) => `${time} ${until} ${text}`);
   t.same(
-    outages.map(({ cause, sites }) => [sites.map(({ name }) => name).join(), cause === 'agent_crashed']),
-    truth.map(({ site, isCrash }) => [site, isCrash]),
+    outages.map(({ cause, sites }) => [sites.map(({ name }) => name).join(), cause]),
+    truth.map(({ site, cause }) => [site, cause]),
     'each failure is one outage',
     { said },
   );
@@ -117,8 +152,16 @@ async function checkHistory(
     }
 }
 
-async function checkReport(t: Test, sites: Sites, range: Span, owners: ReadonlyMap<string, Site>) {
-  const file = join(sites.lab.directory, `${range.from}.tar.gz`);
+async function checkReport(
+  t: Test,
+  sites: Sites,
+  range: Span,
+  { owners, outages }: Awaited<ReturnType<typeof stage>>,
+) {
+  const cuts = outages
+    .filter(({ cause }) => ['peer-unreachable', 'agent_crashed'].includes(cause))
+    .map(({ site, time: [, from = 0], until: [until = 0] }) => ({ site, from, until }));
+  const file = join(sites.lab.directory, `${Date.now()}.tar.gz`);
   await sites.arctic(
     'audit',
     'export',
@@ -147,30 +190,57 @@ async function checkReport(t: Test, sites: Sites, range: Span, owners: ReadonlyM
       Math.abs((ms ?? Number.NaN) - lengthOf(spans)) <= TOLERANCE_MS * spans.length,
       `${what}: ${ms} ms, and the test saw ${lengthOf(spans)} ms in ${spans.length} periods`,
     );
-  const lostBy = (site: Site): Spans => (site === 'hq' ? [] : without([range], sites.answered(site)));
+  const lostBy = (site: Site): Spans => without([range], sites.connected(site));
+  const path = `/v1/history/cluster?since=${iso(range.from)}&until=${iso(range.until)}`;
+  const live = await Promise.all(SITES.map((site) => sites.get(site, path).catch(() => undefined)));
   function captured(from: Site, to: Site): Spans {
     const prefixes = [...owners].flatMap(([cidr, owner]) => (owner === to ? cidr.replace('0/24', '') : []));
+    // The report lists under the hub what the hub has sent on for paris.
+    const ofHub =
+      from === 'hq' && to === 'rome'
+        ? SITES.map((one) => sites.readable(one, SERVERS.replace('0/24', '')))
+        : [];
     return common(
       [range],
-      union(...[sites.lanPrefixOf(to), ...prefixes].map((one) => sites.readable(from, one))),
+      union(...ofHub, ...[sites.lanPrefixOf(to), ...prefixes].map((one) => sites.readable(from, one))),
     );
   }
 
   for (const site of SITES) {
     const [lost, row] = [lostBy(site), opening?.sites.find(({ name }) => name === site)];
     t.same([row?.outages, row?.unknown_ms], [lost.length, 0], `the outages of ${site}`);
+    for (const [at, answer] of live.entries()) {
+      const { down_ms, unknown_ms } = answer?.sites.find(({ name }) => name === site) ?? {};
+      isNear(down_ms, lost, `${site} was down, by the history at ${SITES[at]}`);
+      t.equal(unknown_ms, 0, `${SITES[at]} has all of the record of ${site}`);
+    }
     isNear(row?.down_ms, lost, `${site} was down at least`);
     isNear(range.until - range.from - row?.available_ms, lost, `${site} was down at most`);
     for (const to of SITES.filter((one) => one !== site)) {
       const pair = opening?.readable.find(
         (one) => one.from.name === site && one.to.some(({ name }) => name === to),
       );
-      isNear(opening && (pair?.ms ?? 0), captured(site, to), `readable from ${site} to ${to}`);
+      // No counter watches after a crash.
+      const unknown = lengthOf(periodsOf(`${site}-${to}`, 'unknown'));
+      isNear(opening && (pair?.ms ?? 0) - unknown, captured(site, to), `readable from ${site} to ${to}`);
       t.ok((pair?.counted_ms ?? 0) <= lengthOf(captured(site, to)), 'no more is counted than was captured');
     }
   }
+  const leaked = sites.leaked().filter((ms) => ms >= range.from && ms <= range.until).length;
+  t.equal(
+    opening?.readable.reduce((sum, { packets }) => sum + packets, 0),
+    leaked,
+    `the report counts the ${leaked} packets that the provider has captured`,
+  );
   for (const site of BRANCHES) {
-    const [service, lost] = [`hq-${site}`, lostBy(site)];
+    // The service itself works while a LAN is lost.
+    const [service, lost] = [
+      `hq-${site}`,
+      common(
+        [range],
+        cuts.filter((one) => [site, 'hq'].includes(one.site)),
+      ),
+    ];
     const encrypted = periodsOf(service, 'encrypted');
     t.same(common(encrypted, inner(lost)), [], `${service} is not encrypted while nothing passes`);
     isNear(
@@ -187,19 +257,29 @@ for (const seed of seeds('1'))
   await t.test(`seed ${seed}`, async (t) => {
     const sites = await watchSites(t, release && (await releaseCommand(release)));
     for (const site of BRANCHES) await sites.untilAnswered(site);
+    await sites.use('rome', SERVERS, true);
+    await sites.backUp();
     await sleep(3_000);
     const from = Date.now();
-    const { outages, owners } = await stage(sites, seed);
+    const staged = await stage(sites, seed);
     const later = Date.now();
     await sleep(8_000);
     const until = Date.now();
     await sleep(TOLERANCE_MS);
 
-    await t.test('the history', (t) => checkHistory(t, sites, from, outages));
-    await t.test('the report on all of it', (t) => checkReport(t, sites, { from, until }, owners));
-    await t.test('a later report', (t) => checkReport(t, sites, { from: later, until }, owners));
+    for (const { site, cause, shown } of staged.alarms)
+      t.strictSame(
+        shown,
+        { status: [site], list: [site], doctor: [cause] },
+        `the alarms of ${cause} at ${site}`,
+      );
+    await t.test('the history', (t) => checkHistory(t, sites, from, staged.outages));
+    await t.test('the report on all of it', (t) => checkReport(t, sites, { from, until }, staged));
+    await t.test('a later report', (t) => checkReport(t, sites, { from: later, until }, staged));
     await t.test('a later history has the lasting leak', async (t) => {
       const { entries } = JSON.parse((await sites.arctic('history', '--since', iso(later), '--json')).stdout);
       t.match(entries, [{ kind: 'plaintext', until: null }]);
     });
+    await sites.restore();
+    await t.test('the same report after a restore', (t) => checkReport(t, sites, { from, until }, staged));
   });
