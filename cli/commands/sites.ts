@@ -3,6 +3,7 @@ import { linkedWith } from '../../projections/sites/layout.ts';
 import type { SiteLayout } from '../../projections/views.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import { ruleNumbersText } from '../../src/vocabulary/text/access-text.ts';
 import { itemsOf } from '../../src/vocabulary/text/list.ts';
 import type { Answer } from '../answers.ts';
 import { accessRulesOf } from '../client/access-support.ts';
@@ -151,6 +152,21 @@ const show = ({ output }: Context, site: Site) =>
 
 /** Only the firewall of the host that answers is known. */
 async function noteInternet({ terminal }: Context, client: Client, site: Site): Promise<void> {
+  const denies = (await accessRulesOf(client)).flatMap(({ id, action, log_only, from, to }) =>
+    id !== null &&
+    action !== 'allow' &&
+    !log_only &&
+    to.includes('all') &&
+    from.some((end) => ['all', 'branches', site.id].includes(end))
+      ? id
+      : [],
+  );
+  if (denies.length > 0)
+    terminal.note(
+      printable(
+        `Warning: the internet traffic of ${site.name} now crosses Arctic, so it is refused by ${ruleNumbersText(denies)} unless you allow it: arctic access allow --from ${shellWord(site.name)} --to internet`,
+      ),
+    );
   const { conditions } = await client.get('/v1/cluster/status');
   const found = conditions.filter(({ code }) => code === 'host-firewall-blocks-internet');
   for (const { text, remedy } of found) terminal.note(printable(`Warning: ${text} ${remedy}`));

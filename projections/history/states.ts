@@ -1,5 +1,7 @@
 /** The states of the configuration that a gateway had in a range. */
+
 import type { StoredEvent } from '../../events/envelope.ts';
+import { readable } from '../../events/gate/readable.ts';
 import type { LogReader } from '../../events/log/contract.ts';
 import { inForceFrom } from '../../events/time/two-times.ts';
 import { inSlices, pauseIfDue, sorting } from '../../src/scheduling/slices.ts';
@@ -28,6 +30,10 @@ export async function* statesOver(
 ): AsyncGenerator<State> {
   const timeThere = gateway && inForceFrom(gateway);
   function effectOf(event: StoredEvent): number {
+    // A gateway ends a rule by its own clock, and may get the event much later.
+    const read = event.type === 'access.rule_expired' ? readable(event) : undefined;
+    if (read?.type === 'access.rule_expired' && read.data.expires_at)
+      return Date.parse(read.data.expires_at) || timeOf(event.hlc);
     const [there] = gateway === log ? [event] : (gateway?.chain(event.origin, 'config', event.seq, 1) ?? []);
     return timeThere && there?.id === event.id ? timeThere(there) : timeOf(event.hlc);
   }
