@@ -53,8 +53,10 @@ export function withHubMoved(
   const [was, is] = [before, after].map((sites) => sites.find(({ hub }) => hub));
   const [from, to = ''] = [was?.id, is?.id];
   if (!from || !is || from === to || !tellsBranches(is.branches_reach, rules)) return after;
+  const isKept = ({ id, counts_as = 'auto' }: RuleSite): boolean =>
+    counts_as === (before.find((one) => one.id === id)?.counts_as ?? 'auto');
   return after.map((site) =>
-    site === is || site.id === from
+    (site === is || site.id === from) && isKept(site)
       ? { ...site, counts_as: countedAfterMove({ ...site, id: (site.id ?? '') as SiteId }, from, to) }
       : site,
   );

@@ -127,7 +127,10 @@ export function* setLayout(
   for (const id of hub?.gateways ?? []) requireHubGateway(requirePeer(views, id));
   const moved = layout && hub && hub.id !== layout.hub_id ? [requireSite(views, layout.hub_id), hub] : [];
   if (layout && hub && tellsBranches(branches_reach, views.accessRules()))
-    for (const site of moved)
+    // A value that this transaction has set, as a rollback does, is meant for the new hub.
+    for (const site of moved.filter(
+      ({ id, counts_as }) => counts_as === transaction.base.sites().get(id)?.counts_as,
+    ))
       yield* updateSite(
         transaction,
         site.id,

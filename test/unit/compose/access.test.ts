@@ -82,3 +82,25 @@ t.test('a file has groups and limits, and neither deletes nor revives a rule wit
     stderr: /cannot be the end/,
   });
 });
+
+t.test("a move of the hub keeps the sites of 'branches', and so does its rollback", async (t) => {
+  const { agent, run, good, write, apply } = await cluster(t);
+  const counted = () =>
+    agent.views
+      .sites()
+      .all.flatMap(({ name, counts_as }) => (counts_as ? `${name} ${counts_as}` : []))
+      .sort();
+  const dr = { name: 'dr', gateways: ['twin'], networks: ['10.5.0.0/24'] };
+  const access = [{ action: 'deny', from: 'branches', to: 'hq', ports: 22 }];
+  await apply({ sites: [...sites, { ...dr, standby_hub: true }], access });
+  const moved = {
+    sites: [{ ...HQ, hub: false, standby_hub: true }, ...sites.slice(1), { ...dr, hub: true }],
+    access,
+  };
+  t.notMatch((await run(`compose diff ${write(moved)}`)).stdout, /access rule/);
+  await apply(moved);
+  t.strictSame(counted(), ['dr branch', 'hq head-office']);
+  t.equal((await run(`compose diff ${write(moved)}`)).code, 0);
+  await good('compose rollback --yes');
+  t.strictSame(counted(), []);
+});
