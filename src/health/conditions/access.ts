@@ -28,16 +28,19 @@ export const ACCESS_CONDITIONS: readonly Condition[] = [
     summary:
       'The kernel lacks `nf_conntrack_netlink`, so a new access rule ends only accelerated TCP connections.',
     detect: ({ access }) =>
-      access?.endsNoFlows && [
-        {
-          text: 'this host cannot end running flows when a rule denies them, because the kernel module nf_conntrack_netlink is not loaded. New flows are refused.',
-          steps: [
-            asRoot(
-              'Load the module. If modules are locked, load it at boot.',
-              'modprobe nf_conntrack_netlink',
-            ),
-          ],
-        },
-      ],
+      access &&
+      (access.endsNoFlows
+        ? [
+            {
+              text: 'this host cannot end running flows when a rule denies them, because the kernel module nf_conntrack_netlink is not loaded. New flows are refused.',
+              steps: [
+                asRoot(
+                  'Load the module. If modules are locked, load it at boot.',
+                  'modprobe nf_conntrack_netlink',
+                ),
+              ],
+            },
+          ]
+        : []),
   },
 ];

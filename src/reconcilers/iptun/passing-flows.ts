@@ -38,6 +38,14 @@ export function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedF
     : tunnel;
 }
 
+/** A flow gets the mark `entered` only with its second packet. One that follows its parent, or may be an answer, needs no route. */
+const hasEnteredOnce = ({ labels, isExpected, source, answeredTo }: TrackedFlow): boolean =>
+  labels.includes(LABEL.carried) &&
+  !labels.includes(LABEL.opener) &&
+  !labels.includes(LABEL.unseenAnswer) &&
+  !isExpected &&
+  answeredTo === source;
+
 /**
  * NAT is decided with the first packet of a flow, and a call or a VPN may go on for days. Where a route is changed under it, it
  * would leave a gateway with a private address, or enter a tunnel with an address that the peer refuses. So conntrack
@@ -45,10 +53,9 @@ export function tunnelOf({ classes, tunnels, resting }: Steering, flow: TrackedF
  */
 export async function forgetMisled(kernel: Pick<Kernel, 'flows' | 'rt'>, now: Steering): Promise<void> {
   const isTunnelled = (flow: TrackedFlow): boolean => tunnelOf(now, flow) !== undefined;
-  await kernel.flows.forget(
-    (flow) => (flow.mark & MARK.kindMask) >>> 0 === MARK.entered && !isTunnelled(flow),
-    { mark: MARK.entered, mask: MARK.kindMask },
-  );
+  const hasEntered = (flow: TrackedFlow): boolean =>
+    (flow.mark & MARK.kindMask) >>> 0 === MARK.entered || hasEnteredOnce(flow);
+  await kernel.flows.forget((flow) => hasEntered(flow) && !isTunnelled(flow));
   if (now.isExit) await forgetStranded(kernel, now);
   if (now.classes.length === 0) return;
   const keeps = now.own !== undefined && now.own.tunnels.length > 0;

@@ -45,6 +45,10 @@ while True:
     while select.select([s], [], [], .001)[0]:
         seen = s.recv(100)
         if seen != last: last = seen; print(seen.decode(), flush=True)`;
+const FROM_FIXED_PORT = `
+import socket, sys
+s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 4011)); s.settimeout(5)
+s.sendto(b'x', (sys.argv[1], 7000)); print(s.recv(100).decode())`;
 /** Prints the servers whose address is readable in a frame. */
 const CAPTURE = `
 import socket, sys
@@ -176,8 +180,13 @@ t.test('a branch reaches the internet through the hub', { timeout: 600_000 }, as
   const call = lab.spawn(client, ['python3', '-S', '-c', CALL, INTERNET.ipv4]);
   const isSeenAs = (host: string) => async () => call.output().endsWith(`${lab.host(host).address.ipv4}\n`);
   await within('a call runs through the standby', isSeenAs('dr'));
+  const ask = async () =>
+    (await lab.exec(client, ['python3', '-S', '-c', FROM_FIXED_PORT, INTERNET.ipv4])).stdout.trim();
+  t.equal(await ask(), lab.host('dr').address.ipv4);
   await setAtStandby('uplink');
   await within('the call goes on over the uplink', isSeenAs('rome'));
+  await applied([s.memberOf('rome')]);
+  t.equal(await ask(), lab.host('rome').address.ipv4, 'so does a flow that had sent one datagram');
   t.match(
     (await lab.exec('rome', ['nft', 'list chain ip office left'])).stdout,
     'packets 0 ',

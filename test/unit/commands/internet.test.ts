@@ -26,7 +26,7 @@ const UPLINK = [
 function fate(views, peer, to, from = to.includes(':') ? 'fd00:1::2' : '10.1.0.2') {
   const question = { destination: host(to), source: host(from) };
   const { winner } = atOnce(lookUpRoute(views, peer, question, UPLINK));
-  return winner && lookUpAccess(views, peer, question)?.denied
+  return winner && lookUpAccess(views, peer, question, true)?.denied
     ? 'denied'
     : (winner?.service.name ?? 'direct');
 }

@@ -122,7 +122,7 @@ for (const seed of seeds('1-3'))
           destination: hostCidr(flow.dest),
           port: flow.port || undefined,
         };
-        expect('which', lookUpAccess(views, entry, question)?.denied ?? false, is === 'refused');
+        expect('which', lookUpAccess(views, entry, question, true)?.denied ?? false, is === 'refused');
         if (flow.dest !== server) continue;
         const open = access.filter(
           (one) =>

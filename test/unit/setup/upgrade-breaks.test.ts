@@ -43,4 +43,20 @@ t.test('the check before an upgrade names what 2.0 would cut', async (t) => {
   t.match(breaks({ hasCertificate: true }), /^Service hq-paris carries only a part/);
   given({ type: 'service.fallbacks_set', entity: id, data: { fallback_peer_ids: [rome] } });
   t.match(breaks({ hasCertificate: true }), /hq-paris would lose its fallback exit rome/);
+
+  const deny = (number, from) => {
+    const data = {
+      number,
+      action: 'deny',
+      from: [from],
+      to: ['internet'],
+      protocol: null,
+      ports: null,
+      reason: null,
+    };
+    given({ type: 'access.rule_added', entity: `rule_${number}`, data });
+    return breaks({ hasCertificate: true });
+  };
+  t.notMatch(deny(1, views.peers.get(rome).site_id), /uplink/);
+  t.match(deny(2, 'all'), /apply access rule 2 on its own uplink/);
 });
