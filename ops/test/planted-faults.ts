@@ -240,15 +240,16 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
   {
     name: 'isolation-outranks-an-exception',
     file: 'projections/access/policy.ts',
-    text: '[...exceptions(input), resolve(KEEP_BRANCHES_APART)]',
-    replacement: '[resolve(KEEP_BRANCHES_APART), ...exceptions(input)]',
+    text: '[...exceptions(input), resolveRule(sites, { ...KEEP_BRANCHES_APART, from: apart, to: apart })]',
+    replacement:
+      '[resolveRule(sites, { ...KEEP_BRANCHES_APART, from: apart, to: apart }), ...exceptions(input)]',
     test: 'test/unit/commands/offices.test.ts',
   },
   {
     name: 'a-reply-stream-outlives-its-access',
     file: 'src/reconcilers/firewall/withdrawn-flows.ts',
-    text: 'if (keys.size === 0) continue;',
-    replacement: 'if (keys.size >= 0) continue;',
+    text: 'if (added.length + lapsed.length === 0) continue;',
+    replacement: 'if (lapsed.length === 0) continue;',
     test: 'test/e2e/access/seeds.test.ts',
   },
   {

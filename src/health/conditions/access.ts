@@ -14,7 +14,7 @@ export const ACCESS_CONDITIONS: readonly Condition[] = [
         text: `access rule ${id} (${text}) denies nothing, because all its traffic is allowed by ${ruleNumbersText(by)}. An allow rule beats a deny rule.`,
         steps: [
           asFullMember(
-            "To deny the traffic, use 'arctic access block', or replace the allow rules with narrower ones.",
+            'To deny the traffic, add a block rule, or replace the allow rules with narrower ones.',
             'arctic access list',
           ),
           asFullMember('Or delete the deny rule.', `arctic access delete ${id}`),

@@ -106,7 +106,7 @@ const refusalChains: readonly NftChain[] = [
 ];
 
 /** For a filter chain. No NAT chain sees a packet without an entry in conntrack, so each of them counts as a first packet. */
-export const checkStateless: NftRule = rule(
+const checkStateless: NftRule = rule(
   'access rules, for a packet without a connection',
   ...matchCtState('invalid', 'untracked'),
   ...outOfTunnel,
@@ -268,9 +268,10 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
   ];
   const isTranslated = matchCtStatus({ dnat: true, confirmed: false });
   const toUplink = [...notOutOfTunnel, jumpTo('access_uplink')];
-  /** The first rules of the guard's filter chains. */
-  const first = {
+  /** For the guard's filter chains. No shortcut takes a packet that they judge. */
+  const checks = {
     prerouting: [
+      checkStateless,
       rule(
         'access rules, behind destination NAT',
         ...isTranslated,
@@ -294,5 +295,5 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
         ]
       : [],
   };
-  return { chains, first, sets: [...new Map(sets.map((set) => [set.name, set])).values()] };
+  return { chains, checks, sets: [...new Map(sets.map((set) => [set.name, set])).values()] };
 }

@@ -71,6 +71,8 @@ type ByFamily = (family: IpFamily) => readonly NftExpression[];
 export interface ShortcutShape {
   /** Those that this host carries. */
   readonly families: readonly IpFamily[];
+  /** The access rules see a peer's first packet again behind destination NAT. */
+  readonly judgesFirstPackets: boolean;
   /** Those of the services that enter here. */
   readonly calling: readonly IpFamily[];
   /** Those of which this exit keeps a record of clients and own addresses. */
@@ -138,6 +140,7 @@ export function guardShortcuts(shape: ShortcutShape) {
       ]),
       shortcut('a request out of a tunnel', [
         ...outOfTunnel,
+        ...(shape.judgesFirstPackets ? matchCtStatus({ confirmed: true }) : []),
         ...isOriginal,
         ...notAnError,
         ...setCtLabel(LABEL.opener),

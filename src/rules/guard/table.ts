@@ -29,6 +29,7 @@ import {
   loadSocket,
   lookupSet,
   matchCtState,
+  matchCtStatus,
   matchFamily,
   matchInputInterface,
   matchL4Protocol,
@@ -42,7 +43,7 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import { familyOf } from '../../vocabulary/net/cidr.ts';
-import { checkStateless, compileAccess } from '../access/chains.ts';
+import { compileAccess } from '../access/chains.ts';
 import { hooked, TABLES } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { finish, forFamilies, type Template } from '../shared/finish.ts';
@@ -150,6 +151,10 @@ const claimed: NftRule = {
   comment: 'claimed by an engine',
   expressions: [...matchMark(MARK.service, MARK.ours), accept],
 };
+const claimedUntranslated: NftRule = {
+  comment: 'claimed by an engine, and not translated',
+  expressions: [...matchCtStatus({ dnat: false }), ...claimed.expressions],
+};
 const toRefusal: NftRule = { comment: 'claimed by no engine', expressions: [goTo('refuse')] };
 const rejection: readonly NftRule[] = [
   // A reset for a stray segment could end a connection that is allowed.
@@ -209,7 +214,8 @@ interface Shape {
   readonly hasLabels: boolean;
   readonly isEntry: boolean;
   readonly isExit: boolean;
-  readonly hasAccessRules: boolean;
+  /** Those for a packet out of a tunnel. */
+  readonly accessRules: readonly NftRule[];
 }
 
 const checkRules = ({ hasInterfaces, hasLabels, isEntry, isExit }: Shape): readonly NftRule[] => [
@@ -275,7 +281,7 @@ const speaksForAnother: NftRule = {
 
 /** These chains note how each end of a connection speaks. */
 const evidenceChains = (
-  { hasLabels, isEntry, isExit, hasAccessRules }: Shape,
+  { hasLabels, isEntry, isExit, accessRules }: Shape,
   { checkLate }: Arrivals,
   declared: Declared,
   shortcuts: GuardShortcuts,
@@ -320,7 +326,7 @@ const evidenceChains = (
   {
     name: 'from_tunnel',
     rules: [
-      ...(hasAccessRules ? [checkStateless] : []),
+      ...accessRules,
       ...(hasLabels ? labelSender : []),
       ...(isExit ? [noteUntracked, { comment: 'a helper may read it', expressions: [goTo('helped')] }] : []),
     ],
@@ -348,12 +354,11 @@ const verdictChains = (
   protection: ReturnType<typeof compileProtection>,
   strays: readonly NftRule[],
   resetUnknown: readonly NftRule[],
-  access: ReturnType<typeof compileAccess>['first'] | undefined,
+  access: ReturnType<typeof compileAccess>['checks'] | undefined,
 ): readonly NftChain[] => [
   {
     ...hooked('guard', 'prerouting'),
     rules: [
-      ...(access?.prerouting ?? []),
       ...shortcuts.prerouting,
       { comment: 'out of a tunnel', expressions: [...fromTunnel, goTo('from_tunnel')] },
       { comment: 'came directly', expressions: [...matchLoopback('!='), jumpTo('from_outside')] },
@@ -366,11 +371,11 @@ const verdictChains = (
   {
     ...hooked('guard', 'forward'),
     rules: [
-      ...(access?.forward ?? []),
       shortcuts.unclaimed('ipv4'),
       intoTunnel,
       shortcuts.delivered,
       shortcuts.unclaimed('ipv6'),
+      ...(access?.forward ?? []),
       dropRestoredMark,
       ...strays,
       toRefusal,
@@ -378,7 +383,9 @@ const verdictChains = (
   },
   {
     ...hooked('guard', 'output'),
-    rules: [...(access?.output ?? []), claimed, ...FAMILIES.map(shortcuts.unclaimed), toRefusal],
+    rules: access
+      ? [claimedUntranslated, ...FAMILIES.map(shortcuts.unclaimed), ...access.output, claimed, toRefusal]
+      : [claimed, ...FAMILIES.map(shortcuts.unclaimed), toRefusal],
   },
   {
     ...hooked('guard', 'postrouting'),
@@ -434,7 +441,7 @@ export function guardTemplate(
   const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
   if (refused.length === 0 && !isExit && !desired.protection) {
     const hooks = (['prerouting', 'forward', 'output'] as const).flatMap((hook) => {
-      const rules = [...(access?.first[hook] ?? []), ...(hook === 'prerouting' ? [checkStateless] : [])];
+      const rules = access?.checks[hook] ?? [];
       return rules.length > 0 ? { ...hooked('guard', hook), rules } : [];
     });
     const chains = access && [...access.chains, ...hooks];
@@ -445,7 +452,7 @@ export function guardTemplate(
     hasLabels,
     isEntry: services.length > 0,
     isExit,
-    hasAccessRules: access !== undefined,
+    accessRules: access?.checks.prerouting ?? [],
   };
   const hasIpv6 = entersIpv6(desired);
   const inner = compileInner(desired.inner_networks ?? []);
@@ -460,6 +467,7 @@ export function guardTemplate(
   const families = familiesWith(guardsIpv6);
   const shortcuts = guardShortcuts({
     families,
+    judgesFirstPackets: access !== undefined,
     calling: shape.isEntry ? familiesWith(hasIpv6) : [],
     recorded: isExit ? families : [],
     notWithinInner: inner.notWithin,
@@ -500,7 +508,7 @@ export function guardTemplate(
             protection,
             strays.check,
             isExit ? declared.resetUnknown : [],
-            access?.first,
+            access?.checks,
           ),
           ...inner.chains,
         ],
