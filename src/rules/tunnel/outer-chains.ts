@@ -13,7 +13,7 @@ import {
 import { hooked } from '../hooks.ts';
 import { DEVICES } from '../shared/devices.ts';
 import { accept, isOriginal, matchAccepted, matchCtMark, matchKind, notAnError } from '../shared/packets.ts';
-import { forwarded, notIntoTunnel, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
+import { forwarded, notIntoTunnel, notOutOfTunnel, otherThanTcp, segment, tcp } from '../shared/shortcuts.ts';
 import { LABEL, MARK } from '../state.ts';
 import { checkSyn } from './connections.ts';
 import { probeRules, strikeOut, strikeOutBehindNat } from './drop-probes.ts';
@@ -60,6 +60,7 @@ const dropUntranslated: NftRule = {
     ...isOriginal,
     ...notAnError,
     ...forwarded,
+    ...notOutOfTunnel,
     ...notIntoTunnel,
     verdict('drop'),
   ],
