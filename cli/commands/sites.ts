@@ -19,7 +19,7 @@ import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
-import { siteDeletionNotes } from '../text/access-changes.ts';
+import { siteDeletionNotes, ungroupedNotes } from '../text/access-changes.ts';
 import { noteHiddenStandby } from './site-links.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
@@ -56,7 +56,7 @@ const layoutText = ({ layout }: Sites): string =>
     : printable(
         (layout.branches_reach === 'all'
           ? `Branches reach each other through ${layout.hub}.`
-          : `Branches reach only ${layout.hub}.`) +
+          : `Branches reach only ${layout.hub}${layout.standby_hub ? ' and its standby' : ''}.`) +
           (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
 
@@ -206,7 +206,7 @@ export const update: Run = async (context, input) => {
   };
   if (Object.values(settings).every((value) => value === undefined))
     throw usageFailure(nothingToChange([...LIST_EDITS, ...SITE_SETTINGS]));
-  const { id, blocked } = await findSite(client, input.arg(0));
+  const { id, blocked, groups } = await findSite(client, input.arg(0));
   const change = {
     method: 'PUT',
     path: `/v1/sites/${id}`,
@@ -216,6 +216,9 @@ export const update: Run = async (context, input) => {
   const site = await client.put(change.path, change);
   await show(context, site);
   noteBlocked(context, await client.get('/v1/sites'), blocked);
+  if (groups && input.list('groups'))
+    for (const note of ungroupedNotes(groups, site, await accessRulesOf(client)))
+      context.terminal.note(printable(note));
   if (input.text('internet-through') === 'hub') await noteInternet(context, client, site);
   return EXIT.success;
 };

@@ -38,6 +38,26 @@ export function withinSiteNote(
     : `Note: rules don't apply within a site, so this one doesn't cover the traffic that stays within ${where}. Use the site's own firewall for that.`;
 }
 
+/** `--groups` replaces the whole list, so it may take a network out of a rule by accident. */
+export function ungroupedNotes(
+  before: readonly string[],
+  site: { readonly networks: readonly string[]; readonly groups?: readonly string[] },
+  rules: readonly AccessRule[],
+): readonly string[] {
+  const left = membersAt({
+    networks: site.networks,
+    groups: before.filter((item) => !site.groups?.includes(item)),
+  });
+  return left.flatMap(({ name, cidr }) => {
+    const naming = rules.flatMap(({ id, from, to }) =>
+      id !== null && [...from, ...to].includes(`group:${name}`) ? id : [],
+    );
+    return naming.length === 0
+      ? []
+      : `Warning: ${cidr} has left group ${name}, and is no longer matched by ${ruleNumbersText(naming)}.`;
+  });
+}
+
 /** What the deletion of a site has done to the rules. */
 export function siteDeletionNotes(
   site: { readonly id: string; readonly name: string; readonly is_hub: boolean },

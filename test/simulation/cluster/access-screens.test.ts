@@ -35,6 +35,7 @@ const COMMANDS = [
   [0, 'access log'],
   [0, 'access enforce 6 --dry-run'],
   [0, 'access enforce 6'],
+  [0, 'sites update london --groups guests=10.91.2.64/26'],
 ];
 
 t.test('the life of access rules', (t) =>
