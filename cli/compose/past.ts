@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RULE_ADDED, RULE_ENDED } from '../../events/access-rules.ts';
+import { NEW_EVENT_TYPES } from '../../events/release.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_PEER_SETTINGS, PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
 import { isVoid } from '../../src/vocabulary/reasons/conflict.ts';
@@ -79,6 +80,8 @@ export const isMade = ({ actor, type }: Change): boolean =>
 
 const PAGE = 1_000;
 
+const isGated = (type: string): boolean => [...NEW_EVENT_TYPES].some((gated) => gated === type);
+
 export async function* changesNewestFirst(client: Client, range: Query = {}): AsyncGenerator<ListedEvent> {
   async function* ofTypes(types: readonly string[]) {
     const query = { type: types.join(','), order: 'desc', ...range, limit: PAGE };
@@ -91,7 +94,7 @@ export async function* changesNewestFirst(client: Client, range: Query = {}): As
   } catch (error) {
     // During the upgrade of a cluster, an agent of 1.11 refuses the types that it does not know.
     if (!(error instanceof Failure) || error.details[0]?.pointer !== 'querystring/type') throw error;
-    yield* ofTypes(types.filter((type) => !type.endsWith('.settings_set')));
+    yield* ofTypes(types.filter((type) => !type.endsWith('.settings_set') && !isGated(type)));
   }
 }
 
