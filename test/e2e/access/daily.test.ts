@@ -29,14 +29,19 @@ const ASK = `
 import socket, sys
 s = socket.socket(type=socket.SOCK_STREAM if sys.argv[1] == 'tcp' else socket.SOCK_DGRAM); s.settimeout(2)
 s.connect((sys.argv[2], int(sys.argv[3]))); s.send(b'x'); assert s.recv(9)`;
-/** Prints a mark for each answer. The UDP client speaks only once, from a fixed port. */
+/**
+ * Prints a mark for each answer. The UDP client has a fixed port, and is silent after the first answer.
+ * Until then it repeats, because a new table holds back such a flow for 3 s (rules/tunnel/openers.ts).
+ */
 const STREAM = `
-import socket, sys, time
+import select, socket, sys, time
 tcp = sys.argv[1] == 'tcp'
 s = socket.socket(type=socket.SOCK_STREAM if tcp else socket.SOCK_DGRAM)
 at = (sys.argv[2], int(sys.argv[3]))
 if tcp: s.connect(at)
-else: s.bind(('', 5062)); s.sendto(b'call', at)
+else:
+    s.bind(('', 5062)); s.sendto(b'call', at)
+    while not select.select([s], [], [], 1)[0]: s.sendto(b'call', at)
 while True:
     if tcp: s.send(b'x'); time.sleep(.1)
     assert s.recv(99); print('#', end='', flush=True)`;
