@@ -1,6 +1,7 @@
 /**
  * A seed draws offices and access rules. The clients and servers of all hosts must see what the model of rules.ts says, and running
- * flows must end with their access. In the last round one branch runs an agent that enforces nothing.
+ * flows must end with their access. Rules expire, two branches get a link, and the hub moves. In the last round one branch runs an
+ * agent that enforces nothing.
  */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -28,6 +29,8 @@ const IGNORES_RULES = [
 const NO_RATE_LIMITS = ['net.ipv4.icmp_ratemask=0', 'net.ipv6.icmp.ratelimit=0'];
 const DENY_ALL = { action: 'deny', from: ['all'], to: ['all'] };
 const [PROBES, STREAMS] = [300, 40];
+const PROTOCOLS = ['tcp', 'udp', 'icmp'];
+const LIFETIME_MS = 20_000;
 
 t.setTimeout(0);
 
@@ -96,23 +99,27 @@ async function play(t: Test, seed: number): Promise<void> {
   );
 
   const pick = (list) => list[Math.floor(random.fraction() * list.length)];
-  function drawFlow(protocols = ['tcp', 'udp', 'icmp']) {
+  function drawFlow(protocols = PROTOCOLS, servers = targets) {
     const [from, family, protocol, port] = [hosts, families, protocols, PORTS].map(pick);
-    const destination = pick(targets.filter(({ office }) => office !== from.office)).address(family);
+    const to = pick(servers.filter(({ office }) => office !== from.office));
+    const destination = to.address(family);
+    const behindNat = to.segment === 'alias' ? hostIn(to.office, 'lan').address(family) : destination;
     const name = `${protocol} from ${from.name} to ${destination} port ${port}`;
-    return { name, from, source: from.address(family), destination, protocol, port };
+    return { name, from, source: from.address(family), destination, behindNat, protocol, port };
   }
   const wordsOf = (flows) => flows.map((one) => [pathOf(one.from), one.protocol, one.destination, one.port]);
 
   let [rules, thief] = [[], undefined];
-  const isAllowed = (flow) => passes(company, rules, flow);
+  const leavesItsSite = (flow) => passes(company, rules, flow);
+  const isAllowed = (flow) =>
+    leavesItsSite(flow) && passes(company, rules, { ...flow, destination: flow.behindNat });
   /** A busy machine may lose a probe, so the silent ones are repeated. No repetition excuses a packet that has arrived. */
   async function probe(when: string, flows): Promise<void> {
-    // The hub or the destination drops a datagram, and only its own gateway would have sent an error.
+    // The hub or the destination drops a datagram, and only its own gateway would have sent an error. So it is behind NAT.
     const expected = (flow) =>
       isAllowed(flow)
         ? 'passed'
-        : flow.from.office === thief && flow.protocol !== 'tcp'
+        : leavesItsSite(flow) || (flow.from.office === thief && flow.protocol !== 'tcp')
           ? 'silent'
           : 'refused';
     const wrong = new Map();
@@ -134,21 +141,26 @@ async function play(t: Test, seed: number): Promise<void> {
     );
   }
 
-  async function replaceRules(): Promise<void> {
-    const [old, next] = [rules, []];
-    // In this order, no flow that both sets allow is denied meanwhile.
-    for (const rule of drawRules(company, random)) {
+  async function add(drawn) {
+    const next = [];
+    for (const rule of drawn) {
       const { agent, token } = members[0];
       const { status, text } = await agent.request('POST', '/v1/access-rules', { token, body: rule });
       // It may be a duplicate, change nothing, or have no family in common.
       if (status === 201) next.push({ ...rule, key: JSON.parse(text).key });
     }
-    for (const { key } of old.toReversed()) await call('DELETE', `/v1/access-rules/${key}`);
+    return next;
+  }
+
+  async function replaceRules(): Promise<void> {
+    // In this order, no flow that both sets allow is denied meanwhile.
+    const next = await add(drawRules(company, random));
+    for (const { key } of rules.toReversed()) await call('DELETE', `/v1/access-rules/${key}`);
     rules = next;
     await applied(members);
   }
 
-  async function round(when: string): Promise<void> {
+  async function round(when: string, change = replaceRules): Promise<void> {
     const streams = Array.from({ length: 4 * STREAMS }, () => drawFlow(['tcp', 'udp']))
       .filter(isAllowed)
       .slice(0, STREAMS);
@@ -159,7 +171,7 @@ async function play(t: Test, seed: number): Promise<void> {
       return tell('heard');
     };
     await eventually('all streams run', async () => (await hear()).every((ends) => ends === 2), 30_000);
-    await replaceRules();
+    await change();
     const differences = async () =>
       (await hear()).flatMap((ends, at) =>
         ends === (isAllowed(streams[at]) ? 2 : 0) ? [] : `${streams[at].name}: ${ends} ends hear`,
@@ -200,7 +212,7 @@ async function play(t: Test, seed: number): Promise<void> {
         .filter(({ log_only }) => !log_only)
         .reduce((sum, one) => sum + one.connections, 0);
     const [before, loggedBefore] = [await totals(), await logged()];
-    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow());
+    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow(PROTOCOLS, hosts));
     await tell('probe', wordsOf(flows));
     const matched = flows.filter((flow) => passes(company, [...rules, DENY_ALL], flow));
     const grown = (await totals()).map((total, at) => total - before[at]);
@@ -218,7 +230,8 @@ async function play(t: Test, seed: number): Promise<void> {
     );
     const { id } = (await call('GET', '/v1/sites')).sites.find(({ name }) => name === office.name);
     await call('PUT', `/v1/sites/${id}`, { remove_networks: local_networks, local_networks });
-    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow());
+    // No member knows what another's firewall translates.
+    const flows = Array.from({ length: PROBES / 3 }, () => drawFlow(PROTOCOLS, hosts));
     const isMixed = (allowed) => allowed.length > flows.length / 4 && allowed.length < (flows.length * 3) / 4;
     do await replaceRules();
     while (!isMixed(flows.filter(isAllowed)));
@@ -269,6 +282,27 @@ async function play(t: Test, seed: number): Promise<void> {
     await says('allowed');
   }
 
+  async function expire(): Promise<void> {
+    const [lasting, end] = [rules, Date.now() + LIFETIME_MS];
+    const wide = { action: 'allow', from: ['all'], to: ['all'] };
+    const drawn = [wide, ...drawRules(company, random).filter(({ action }) => action !== 'allow')];
+    rules = [
+      ...rules,
+      ...(await add(drawn.map((one) => ({ ...one, expires: new Date(end).toISOString() })))),
+    ];
+    t.ok(rules.length > lasting.length, 'rules that will expire are in force');
+    await applied(members);
+    await round('they expire', async () => {
+      await sleep(Math.max(0, end - Date.now()));
+      rules = lasting;
+    });
+  }
+
+  const layOut = (path, body) => async () => {
+    await call('POST', path, body);
+    await applied(members);
+  };
+
   // A new tunnel holds back some first datagrams.
   await probe(
     'without rules',
@@ -285,6 +319,18 @@ async function play(t: Test, seed: number): Promise<void> {
   t.same(added, [], 'a denial is no fault');
   await compareCounts();
   await compareWhich();
+  await expire();
+  const [hub, ...branches] = offices.map(({ name }) => name);
+  if (branches.length === 2) {
+    await round('a link', layOut('/v1/sites/link', { sites: branches }));
+    await round('other rules on the link');
+  }
+  await layOut('/v1/sites/connect', { hub: branches.at(-1) })();
+  await probe(
+    'the hub has moved',
+    Array.from({ length: PROBES }, () => drawFlow()),
+  );
+  await round(`other rules, while ${hub} is no hub`);
 
   thief = offices[1];
   await members[1].agent.stop();
