@@ -66,30 +66,48 @@ function usageText({ before, entry, usage }: FateChange, now: number): readonly 
   return [`${route}: ${bytes === 'unknown' ? '' : `${bytes}, `}${lastUseText(usage, now)}`];
 }
 
+type Item = readonly [FateChange, ...FateChange[]];
+
+/** The internet is dozens of networks. Changes that differ only in their destination share an item if they would fill the list. */
+function itemsOf(changes: readonly FateChange[]): readonly Item[] {
+  const alike = Map.groupBy(changes, (one) => JSON.stringify({ ...one, dest_cidr: undefined }));
+  return [...alike.values()].flatMap((all): readonly Item[] => {
+    const [first, ...others] = all;
+    return first && all.length > MAX_OF_KIND ? [[first, ...others]] : all.map((one) => [one]);
+  });
+}
+
 /** The busiest ones of each kind. */
-const shownOf = ({ changes }: Effect): readonly FateChange[] =>
+const shownOf = ({ changes }: Effect): readonly Item[] =>
   EFFECT_KINDS.flatMap((kind) =>
-    changes
-      .filter((one) => one.kind === kind)
-      .sort((a, b) => (b.usage?.bytes ?? 0) - (a.usage?.bytes ?? 0))
+    itemsOf(changes.filter((one) => one.kind === kind))
+      .toSorted(([a], [b]) => (b.usage?.bytes ?? 0) - (a.usage?.bytes ?? 0))
       .slice(0, MAX_OF_KIND),
+  );
+
+const itemText = ([first, ...others]: Item): string =>
+  subjectText(
+    others.length === 0
+      ? first
+      : { ...first, dest_cidr: `${first.dest_cidr} and ${others.length} more networks` },
   );
 
 /** Without a line end. @param notesNetworks the hosts' networks were asked for, so their lack is news */
 export function effectText(effect: Effect, style: Style, now: number, notesNetworks = true): string {
   const shown = shownOf(effect);
-  const lines = shown.flatMap((change) => {
+  const lines = shown.flatMap((item) => {
+    const [change] = item;
     const [mark, colour] = MARKS[change.kind];
     const details = [`${fateText(change.before)} -> ${fateText(change.after)}`, ...usageText(change, now)];
     return [
-      `  ${style[colour](`${mark} ${EFFECT_WORDS[change.kind]}:`)} ${printable(subjectText(change))}`,
+      `  ${style[colour](`${mark} ${EFFECT_WORDS[change.kind]}:`)} ${printable(itemText(item))}`,
       ...details.map((line) => `      ${printable(line)}`),
     ];
   });
   const unknown = notesNetworks ? effect.unknown_networks.map(({ name }) => name) : [];
   const hosts = unknown.length > 3 ? `${unknown.length} hosts` : unknown.join(', ');
   const notes = [
-    ...restLines(effect, shown),
+    ...restLines(effect, shown.flat()),
     ...(hosts === '' ? [] : [`The local networks of ${hosts} are unknown and were not considered.`]),
   ];
   const head = lines.length === 0 && effect.complete ? 'Effect on traffic: none.' : 'Effect on traffic:';
@@ -119,7 +137,7 @@ export function exposureText(effect: Effect): string | undefined {
 
 /** The same in a line for a script's stderr, with the busiest such traffic. */
 export function exposureNote(effect: Effect, now: number): string | undefined {
-  const [text, [first]] = [exposureText(effect), exposes(effect) ? shownOf(effect) : []];
+  const [text, [first]] = [exposureText(effect), exposes(effect) ? shownOf(effect).flat() : []];
   if (text === undefined) return undefined;
   if (first === undefined)
     return `Note: ${text.replace('Traffic', 'traffic')} Too many routes overlap to tell for certain.`;

@@ -134,7 +134,8 @@ export function requireRule(views: Views, name: string): AccessRuleView {
   const choices = rules.map((one) => `${one.key} (${ruleText(one, views.sites().nameOf)})`);
   throw new ArcticError(
     'AMBIGUOUS',
-    `access rule ${name} is ambiguous: different hosts gave this number to ${keys.length} rules while they were out of sync. ` +
+    `access rule ${name} is ambiguous: different hosts gave this number to ${keys.length} rules while they were out of sync` +
+      `${rules.length < keys.length ? ', and you might mean a deleted one' : ''}. ` +
       `Nothing was changed. Give the ID instead of the number: ${choices.join(' or ')}.`,
   );
 }
