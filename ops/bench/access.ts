@@ -13,6 +13,8 @@ import { lanHostOf } from '../lab/topology.ts';
 import { describeMachine } from './machine.ts';
 import { spread } from './statistics.ts';
 
+process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
+
 const CHANGES = Number(process.argv[2] ?? 7);
 const [RULES, FIRST_PORT] = [2_000, 40_000];
 const NAMES = ['hq', 'paris'];
