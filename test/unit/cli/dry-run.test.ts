@@ -91,7 +91,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
       /newly carried: any -> 10\.3\.0\.9\/32 \(TCP 22; UDP 22\)/,
     ],
     'access block': ['--from hq --to 10.2.0.0/24', /rejected: any -> 10\.2\.0\.0\/24 at/],
-    'access enforce': ['2', /rejected: any -> 1\.0\.0\.0\/8 at/],
+    'access enforce': ['2', /rejected: any -> 1\.0\.0\.0\/8 and \d+ more networks at/],
     'access delete': ['1', /newly carried: any -> 10\.3\.0\.9\/32 at/],
     'sites create': ['oslo-2 --networks 172.16.2.0/24', /newly carried: any -> 172\.16\.2\.0\/24 at bergen/],
     'sites update': ['bergen --networks 172.16.9.0/24', closed],
