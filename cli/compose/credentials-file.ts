@@ -1,7 +1,7 @@
 import { exposure, replaceSecrets } from '../config/config-file.ts';
 import { configurationFailure, errorCode, systemReason } from '../failure.ts';
 import { isRow, textOf } from '../fields.ts';
-import { readBounded } from '../files/bounded-read.ts';
+import { decodeText, readBounded } from '../files/bounded-read.ts';
 
 /** An OAuth2 client in a file of its own, for pipelines that keep no configuration. */
 export interface Credentials {
@@ -15,7 +15,7 @@ export interface Credentials {
 export function readCredentials(path: string, warn: (text: string) => void): Credentials | undefined {
   let text: string;
   try {
-    text = readBounded(path).toString();
+    text = decodeText(readBounded(path));
     const exposed = exposure(path);
     if (exposed !== undefined) warn(`Warning: ${exposed}`);
   } catch (error) {

@@ -1,7 +1,7 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { configurationFailure, errorCode, Failure, systemReason, usageFailure } from '../failure.ts';
-import { readBounded } from '../files/bounded-read.ts';
+import { decodeText, readBounded } from '../files/bounded-read.ts';
 import { percent, withProgress } from '../output/progress.ts';
 import type { Input } from '../parse/input.ts';
 import { createSource, type Diagnostic, type Fault, locate, renderFault, type Source } from './diagnostic.ts';
@@ -44,21 +44,16 @@ export function fileArgument(input: Input): string {
 
 /** The text of a file, or of stdin for `-`. @throws Failure (configuration) naming the file */
 export async function readText(context: Context, path: string): Promise<string> {
-  let bytes: Buffer;
   try {
-    if (path === '-') return await context.terminal.readAll(MOST_BYTES);
-    bytes = readBounded(path, MOST_BYTES);
+    return path === '-'
+      ? await context.terminal.readAll(MOST_BYTES)
+      : decodeText(readBounded(path, MOST_BYTES));
   } catch (error) {
     const hint =
       path === DEFAULT_FILE && errorCode(error) === 'ENOENT'
         ? " Run 'arctic compose init' to create one."
         : '';
     throw configurationFailure(`cannot read ${path}: ${systemReason(error)}.${hint}`);
-  }
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch {
-    throw configurationFailure(`${path} is not UTF-8 text.`);
   }
 }
 
@@ -68,7 +63,7 @@ function readVariables(context: Context, input: Input): Variables {
   if (path === undefined) return context.env;
   let text: string;
   try {
-    text = readBounded(path).toString();
+    text = decodeText(readBounded(path));
   } catch (error) {
     throw configurationFailure(`cannot read the variables in ${path}: ${systemReason(error)}.`);
   }

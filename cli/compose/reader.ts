@@ -143,7 +143,7 @@ export class Reader {
       Number.isFinite(value) &&
       value >= bounds.min &&
       value <= bounds.max &&
-      (!bounds.whole || Number.isInteger(value));
+      (!bounds.whole || /^[+-]?\d+$/.test(String(found.value)));
     if (fits) return { value, at };
     const kind = bounds.whole ? 'a whole number' : 'a number';
     return this.refuse(at, `${what}.${key} must be ${kind} from ${bounds.min} to ${bounds.max}`);
@@ -194,6 +194,9 @@ export class Reader {
     if (node.value === null) return undefined;
     if (typeof node.value === 'bigint' || typeof node.value === 'object' || typeof node.value === 'symbol')
       return this.refuse(at, `${what}.${key} must be plain text, a number, true or false`);
+    // As a number, 10.000 would be ten, whatever its writer meant.
+    if (typeof node.value === 'number' && /^\d+\.\d+$/.test(node.source ?? ''))
+      return { value: node.source, at, filled: false };
     if (typeof node.value !== 'string' || !node.value.includes('$'))
       return { value: node.value, at, filled: false };
     const result = interpolate(node.value, this.#variables);

@@ -1,6 +1,6 @@
 import { fdatasyncSync, fstatSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { SMALL_FILE_BYTES, tooLarge } from '../files/bounded-read.ts';
+import { decodeText, SMALL_FILE_BYTES, tooLarge } from '../files/bounded-read.ts';
 
 /** The way to the person: stdout for data, stderr for everything else, and a question when there is a terminal. */
 export interface Terminal {
@@ -109,7 +109,7 @@ export function processTerminal(env: Environment): Terminal {
         if (length > mostBytes) throw tooLarge(mostBytes);
         chunks.push(chunk);
       }
-      return Buffer.concat(chunks).toString('utf8');
+      return decodeText(Buffer.concat(chunks));
     },
   };
 }
