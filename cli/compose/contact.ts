@@ -103,7 +103,9 @@ export async function askAll(
   peers: readonly PeerSpec[],
 ): Promise<ReadonlyMap<string, Asked>> {
   const asked = await Promise.all(
-    peers.map(async ({ name, address }) => [name, await contacts.ask(address)] as const),
+    peers
+      .filter(({ address }) => address !== '')
+      .map(async ({ name, address }) => [name, await contacts.ask(address)] as const),
   );
   return new Map(asked);
 }

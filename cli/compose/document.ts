@@ -1,5 +1,5 @@
 import { parseAddress } from '../../src/vocabulary/net/address.ts';
-import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import type { PeerSettings } from '../../src/vocabulary/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { Description, Row } from '../../src/vocabulary/setting.ts';
 import type { BranchReach } from '../../src/vocabulary/sites.ts';
@@ -10,6 +10,7 @@ import type { Variables } from './interpolation.ts';
 import { type Placed, Reader } from './reader.ts';
 import {
   type FileField,
+  PEER_ROWS,
   type RouteSpec,
   SERVICE_FIELDS,
   type ServiceSettings,
@@ -31,7 +32,7 @@ export interface ParsedFile {
   readonly services: readonly ParsedService[];
 }
 
-export interface ParsedSite extends AllPlaced<Omit<SiteSpec, 'branches_reach'>> {
+export interface ParsedSite extends AllPlaced<Omit<SiteSpec, 'branches_reach' | 'keepsGateways'>> {
   readonly name: Placed<string>;
 }
 
@@ -60,7 +61,7 @@ export interface ParsedRoute
 }
 
 const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'access', 'services'] as const;
-const PEER_KEYS = [...PEER_SETTINGS.map(({ field }) => field), 'shared_address'];
+const PEER_KEYS = [...PEER_ROWS.map(({ field }) => field), 'shared_address'];
 const SERVICE_KEYS = [
   ...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)),
   'narrowed',
@@ -106,8 +107,13 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
     ({ node, at }, index) => readPeer(reader, node, at, `peers[${index}]`) ?? [],
   );
   const peersEntry = top.entries.get('peers');
-  if (peersEntry !== undefined && peerItems.length === 0 && reader.faults.length === 0)
-    reader.refuse(peersEntry.key, 'peers has no entry; a cluster has at least one peer');
+  if (peersEntry !== undefined && reader.faults.length === 0 && !peers.some(({ address }) => address.value))
+    reader.refuse(
+      peersEntry.key,
+      peers.length === 0
+        ? 'peers has no entry; a cluster has at least one peer'
+        : 'no peer has an address; give that of the hub, so that the file names its cluster',
+    );
   const sitesEntry = top.entries.get('sites');
   const sites =
     sitesEntry &&
@@ -169,7 +175,7 @@ function readPeer(reader: Reader, node: YamlNode, at: Range, what: string): Pars
   const mapping = reader.mapping(node, what, at, PEER_KEYS);
   if (mapping === undefined) return undefined;
   const unread = { value: '', at: mapping.at };
-  const settings = readSettings(reader, mapping, PEER_SETTINGS, what);
+  const settings = readSettings(reader, mapping, PEER_ROWS, what);
   const shared_address = reader.boolean(mapping, 'shared_address', what)?.value ?? false;
   return { at: mapping.at, name: unread, address: unread, ...settings, shared_address };
 }
@@ -211,7 +217,11 @@ function readSettings(reader: Reader, from: MappingOf, rows: readonly Row[], wha
     if (!from.entries.has(row.field)) continue;
     const read = () => readValue(reader, from, row, row.field, what);
     // An unset variable must not make a route take every protocol or address.
-    const isNeeded = row.required || row.kind === 'site' || (row.kind === 'choice' && row.default === null);
+    const isNeeded =
+      row.required ||
+      row.kind === 'site' ||
+      row.kind === 'address' ||
+      (row.kind === 'choice' && row.default === null);
     const placed = isNeeded ? needed(reader, from, row.field, what, read) : read();
     if (placed !== undefined) found[row.field] = placed;
   }

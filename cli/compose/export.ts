@@ -1,7 +1,9 @@
+import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { Document, isCollection, isMap, isScalar } from 'yaml';
 import { type AccessTerms, termsKey } from '../../src/vocabulary/access.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
+import { splitAddress } from '../../src/vocabulary/net/address.ts';
 import { portRanges } from '../../src/vocabulary/net/route-choice.ts';
 import { PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
@@ -81,7 +83,14 @@ export function specOf(state: ClusterState): Exported {
     }
     return [];
   });
-  const peers = members.map((member) => settingsIn(PEER_SETTINGS, member) as PeerSpec);
+  const gateways = new Set(state.sites?.flatMap((site) => site.gateways));
+  const peers = members.map((member) => ({
+    ...(settingsIn(PEER_SETTINGS, member) as PeerSpec),
+    // A branch's provider chooses its address, and the branch tells the cluster.
+    ...(member.role === 'limited' &&
+      gateways.has(member.name) &&
+      isIP(splitAddress(member.address).host) && { address: '' }),
+  }));
   const access = state.access && exportedRules(state, left);
   const exported = { spec: { license: undefined, peers, ...(access && { access }), services }, left };
   return state.sites ? withSites(exported, state.sites) : exported;
@@ -198,16 +207,13 @@ const isStated = (field: string, link: Link | undefined): boolean =>
     field in linkDefaults(link) &&
     (field !== 'fallback_peers' || link.exits.length + link.relays.length > 1));
 
-const peerData = (
-  { name, address, api_access, ...peer }: PeerSpec,
-  index: number,
-  all: readonly PeerSpec[],
-) => ({
+const peerData = ({ name, address, api_access, ...peer }: PeerSpec, _: number, all: readonly PeerSpec[]) => ({
   name: literal(name),
-  address,
+  ...(address && { address }),
   ...settingsIn(PEER_SETTINGS, { tproxy_port: peer.tproxy_port, tunnel_port: peer.tunnel_port }),
   ...(peer.shared_address ||
-  all.some((other, at) => at !== index && other.address.toLowerCase() === address.toLowerCase())
+  (address &&
+    all.some((other) => other.name !== name && other.address.toLowerCase() === address.toLowerCase()))
     ? { shared_address: true }
     : {}),
   ...(api_access === 'internal' ? { api_access } : {}),

@@ -1,6 +1,7 @@
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Context } from '../context.ts';
 import { Failure } from '../failure.ts';
+import { printable } from '../output/terminal.ts';
 import { paintStatus } from '../text/service-status.ts';
 import type { PeerProgress } from './await-applied.ts';
 import type { Plan } from './plan.ts';
@@ -86,8 +87,14 @@ const dataOf = ({ clusterId, runId, plan, outcome }: Report) => ({
     note,
     reconcilers,
   })),
+  will_follow: outcome.following ?? [],
   error: outcome.failure?.message ?? null,
 });
+
+const followingText = ({ following = [] }: RunOutcome): string =>
+  following.length === 0
+    ? ''
+    : `These peers are unreachable, and will apply the changes when they return: ${printable(following.join(', '))}.\n`;
 
 /**
  * What became of a run, for people and machines. @returns the exit code
@@ -103,7 +110,7 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     await context.output.either(
       dataOf(report),
       () =>
-        `Applied in ${report.seconds.toFixed(1)} s: ${add} added, ${change} changed, ${remove} removed.\n`,
+        `Applied in ${report.seconds.toFixed(1)} s: ${add} added, ${change} changed, ${remove} removed.\n${followingText(outcome)}`,
     );
   if (complete) return EXIT.success;
   const { failure } = outcome;
@@ -150,6 +157,7 @@ export async function reportPlan(
       plan: planData(plan),
       steps: [],
       peers: [],
+      will_follow: [],
       error: null,
     },
     () => (plan.changes.length === 0 ? same : renderPlan(plan, context.output.style, context.clock.now())),

@@ -61,8 +61,9 @@ function routingFrom(
   clientNetworks: ReadonlyMap<string, readonly string[] | undefined>,
   blocked: SitesView['blocked'],
 ): Routing {
+  const siteOf = new Map(sites.flatMap((site) => site.gateways.map((name) => [name, site] as const)));
   const peers = [...members].map(([id, name]) => {
-    const site = sites.find(({ gateways }) => gateways.includes(name));
+    const site = siteOf.get(name);
     return {
       id: id as PeerId,
       name,

@@ -30,6 +30,7 @@ import {
   SERVICE_FIELDS,
   type ServiceField,
   type ServiceSpec,
+  type SiteSpec,
   sidesOf,
   withPeersRenamed,
 } from './spec.ts';
@@ -49,9 +50,10 @@ export function planChanges(request: PlanRequest): Plan {
   const nameOf = (name: string) => renamed.get(name) ?? name;
   const present = (state.sites ?? []).map((site) => ({ ...site, gateways: site.gateways.map(nameOf) }));
   const sites = planSites(request.sites ?? present, present, request.removableSite ?? (() => false));
+  const siteOf = new Map(sites.after.flatMap((site) => site.gateways.map((name) => [name, site] as const)));
   const peerChanges = peers.flatMap((peer) => {
     const { client_networks: _, ...gateway } = peer;
-    return planPeer(siteOf(peer, sites) ? gateway : peer, members.get(peer.name), request.contacts);
+    return planPeer(siteOf.has(peer.name) ? gateway : peer, members.get(peer.name), request.contacts);
   });
   const listed = state.services.map((service) => ({
     ...service,
@@ -95,19 +97,19 @@ export function planChanges(request: PlanRequest): Plan {
       ...mergeWarnings(peerChanges, request),
       ...loopbackWarnings(peerChanges, request),
       ...replacedWarnings(members, request),
-      ...strangers(peers, members, state),
-      ...(request.isPast ? [] : [...sites.warnings, ...ignoredNetworks(peers, sites), ...access.warnings]),
+      ...strangers(members, state, siteOf),
+      ...(request.isPast ? [] : [...sites.warnings, ...ignoredNetworks(peers, siteOf), ...access.warnings]),
       ...leftAlone(extra.filter((service) => !removable(service))),
     ],
   };
 }
 
-const siteOf = ({ name }: PeerSpec, { after }: SitePlan) =>
-  after.find(({ gateways }) => gateways.includes(name));
+/** By the names of their gateways. */
+type Served = ReadonlyMap<string, SiteSpec>;
 
-const ignoredNetworks = (peers: readonly PeerSpec[], sites: SitePlan): readonly string[] =>
+const ignoredNetworks = (peers: readonly PeerSpec[], siteOf: Served): readonly string[] =>
   peers.flatMap((peer) => {
-    const site = siteOf(peer, sites);
+    const site = siteOf.get(peer.name);
     return site && peer.client_networks && !isSameValue(peer.client_networks, site.networks)
       ? `the client_networks of '${peer.name}' are ignored, because it is a gateway of site '${site.name}'. To change the site's networks, list it under 'sites'`
       : [];
@@ -137,10 +139,13 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
   const { members } = request.state;
   const matched = new Map<string, MemberState>();
   const holders = new Map<string, string>();
+  const byId = new Map<string | undefined, MemberState>(members.map((member) => [member.id, member]));
+  const byName = Map.groupBy(members, ({ name }) => name);
+  const byAddress = Map.groupBy(members, ({ address }) => address.toLowerCase());
   for (const peer of request.peers) {
     const contact = request.contacts.get(peer.name);
     const answering = contact?.kind === 'bootstrapped' && !peer.shared_address ? contact.peerId : undefined;
-    const named = members.filter(({ name }) => name === peer.name);
+    const named = byName.get(peer.name) ?? [];
     if (named.length > 1)
       throw new Failure(
         EXIT.general,
@@ -153,11 +158,9 @@ function matchMembers(request: PlanRequest): ReadonlyMap<string, MemberState> {
         `peer '${peer.name}' has a shared address, and no member has that name. First run this on that peer's host: arctic setup --join`,
       );
     const member =
-      members.find(({ id }) => id === (peer.id ?? answering)) ??
+      byId.get(peer.id ?? answering) ??
       named[0] ??
-      members.find(
-        ({ address, role }) => role !== 'limited' && address.toLowerCase() === peer.address.toLowerCase(),
-      );
+      byAddress.get(peer.address.toLowerCase())?.find(({ role }) => role !== 'limited');
     if (member === undefined) continue;
     const other = holders.get(member.id);
     if (other !== undefined)
@@ -372,12 +375,14 @@ function replacedWarnings(
 }
 
 function strangers(
-  peers: readonly PeerSpec[],
   members: ReadonlyMap<string, MemberState>,
   state: ClusterState,
+  siteOf: Served,
 ): readonly string[] {
-  const known = new Set(peers.map(({ name }) => members.get(name)?.id));
-  const others = state.members.filter(({ id }) => !known.has(id)).map(({ name }) => name);
+  const known = new Set(members.values());
+  const others = state.members.flatMap((one) =>
+    known.has(one) || siteOf.get(one.name)?.keepsGateways ? [] : one.name,
+  );
   if (others.length === 0) return [];
   const [what, are] = others.length === 1 ? ['a peer', 'is'] : [`${others.length} peers`, 'are'];
   return [

@@ -14,6 +14,7 @@ import { type ClusterState, EMPTY_STATE } from './cluster-state.ts';
 import { type Asked, askAll, type Contacts, createContacts } from './contact.ts';
 import { type Coordinator, findCoordinator, reasons } from './coordinator.ts';
 import { type Credentials, readCredentials } from './credentials-file.ts';
+import { withMembers, withoutFormerAddresses } from './intent.ts';
 import { loadSpec } from './load.ts';
 import { noteDirectIpv6, noteLocalNetworks } from './local-notes.ts';
 import type { Contact, Plan } from './plan.ts';
@@ -35,7 +36,7 @@ export interface Prepared {
   readonly credentials: Credentials | undefined;
   readonly asked: ReadonlyMap<string, Asked>;
   readonly contacts: Contacts;
-  /** Peers of the file that cannot be brought in or waited for, with the reason. */
+  /** New peers of the file that cannot be brought in, with the reason. */
   readonly unreachable: readonly string[];
   /** The license document, read when first asked for. */
   readonly license: () => Promise<Row>;
@@ -76,28 +77,31 @@ export async function prepare(
   input: Input,
   licenseFile?: string | undefined,
 ): Promise<Prepared> {
-  const { path, spec } = await loadSpec(context, input);
+  const { path, spec: written } = await loadSpec(context, input);
   const credentials = credentialsOf(context, input);
   const { contacts, close } = openContacts(context, input);
   try {
-    context.terminal.status(`asking ${spec.peers.length} peers ...`);
+    context.terminal.status(`asking ${written.peers.length} peers ...`);
     const [asked, given] = await Promise.all([
-      askAll(contacts, spec.peers),
+      askAll(contacts, written.peers),
       context.url === undefined ? undefined : contacts.askUrl(context.url),
     ]);
     context.terminal.status('');
     const coordinator = await findCoordinator(context, {
-      peers: spec.peers,
+      peers: written.peers,
       asked,
       given,
       credentials,
       explicitAuthority: hasAuthority(context, input),
     });
-    const state = coordinator.kind === 'member' ? await readCluster(coordinator.client) : EMPTY_STATE;
+    const client = coordinator.kind === 'member' ? coordinator.client : undefined;
+    const state = client ? await readCluster(client) : EMPTY_STATE;
+    const meant = client ? await withoutFormerAddresses(client, written, state) : written;
+    const { spec, warnings } = withMembers(meant, state);
     const ignore = input.flag('ignore-unreachable');
     const known = new Map<string, Contact>([...asked].map(([name, { contact }]) => [name, contact]));
     if (coordinator.kind === 'bare') known.set(coordinator.peer.name, { kind: 'bare' });
-    const whole = planOf(spec, state, known, input.flag('prune'), spec, context.clock.now());
+    const whole = planOf(spec, state, known, input.flag('prune'), written, context.clock.now());
     const missing = new Set(
       whole.changes.flatMap((change) =>
         change.kind === 'peer' && change.action === 'add' && change.contact.kind === 'unreachable'
@@ -107,16 +111,12 @@ export async function prepare(
     );
     const reduced = ignore && missing.size > 0 ? without(spec, missing) : spec;
     const replan = (now: ClusterState, approved?: Plan) =>
-      planOf(reduced, now, known, input.flag('prune'), spec, context.clock.now(), approved);
-    const client = coordinator.kind === 'member' ? coordinator.client : undefined;
+      planOf(reduced, now, known, input.flag('prune'), written, context.clock.now(), approved);
     const plan = await withEffect(client, state, reduced === spec ? whole : replan(state));
     if (coordinator.kind === 'member')
       await noteLocalNetworks(context, coordinator.client, plan, state.members);
     noteDirectIpv6(context, plan, spec.services);
     const left = spec.services.length - reduced.services.length;
-    const silent = state.members.filter(
-      (member) => member.unreachable && spec.peers.some(({ name }) => name === member.name),
-    );
     const file = licenseFile ?? (spec.license && resolve(dirname(path), spec.license));
     let license: Promise<Row> | undefined;
     return {
@@ -134,6 +134,7 @@ export async function prepare(
                   (left > 0 ? `, with ${left} service${left === 1 ? '' : 's'} to or from there` : ''),
               ]
             : []),
+          ...warnings,
           ...plan.warnings,
         ],
       },
@@ -145,20 +146,9 @@ export async function prepare(
       contacts,
       unreachable: ignore
         ? []
-        : [
-            ...spec.peers
-              .filter(({ name }) => missing.has(name))
-              .map(
-                ({ name }) =>
-                  reasons(
-                    spec.peers.filter((peer) => peer.name === name),
-                    asked,
-                  ) || `'${name}'`,
-              ),
-            ...silent.map(
-              ({ name, address }) => `'${name}' (${address}): the cluster has no contact with it`,
-            ),
-          ],
+        : spec.peers.flatMap((peer) =>
+            missing.has(peer.name) ? reasons([peer], asked) || `'${peer.name}'` : [],
+          ),
       license() {
         if (file === undefined)
           throw configurationFailure(
@@ -199,13 +189,13 @@ function without(spec: ClusterSpec, names: ReadonlySet<string>): ClusterSpec {
 }
 
 /** Listing two peers confirms their overlap. A site needs the key, and the agent wants the names of both sides. */
-const coversOf = ({ peers, sites }: ClusterSpec, plan: Plan): readonly string[] => [
+const coversOf = ({ peers, sites }: ClusterSpec, siteNames: ReadonlySet<string>): readonly string[] => [
   ...new Set([
     ...peers
       .filter((peer) => sites === undefined || peer.client_networks)
       .map(({ name }) => name)
       // A gateway often has the name of its site.
-      .filter((name) => !plan.sites?.after.some((site) => site.name === name)),
+      .filter((name) => !siteNames.has(name)),
     ...(sites ?? []).flatMap(({ name, covers = [] }) => (covers.length === 0 ? [] : [name, ...covers])),
   ]),
 ];
@@ -221,6 +211,7 @@ function planOf(
   approved?: Plan,
 ): Plan {
   const written = new Set(whole.services.map(({ name }) => name));
+  const sites = new Set(whole.sites?.map(({ name }) => name));
   const agreed = new Set(
     approved?.changes.flatMap((change) => {
       if (change.kind === 'site') return change.before?.id ?? [];
@@ -246,9 +237,9 @@ function planOf(
     contacts,
     // What the file names is wanted, also where its peer is left out this time.
     removable: ({ id, name }) => mayPrune(id) && !written.has(name),
-    removableSite: ({ id, name }) => mayPrune(id) && !whole.sites?.some((site) => site.name === name),
+    removableSite: ({ id, name }) => mayPrune(id) && !sites.has(name),
   });
-  return { ...plan, covers: coversOf(whole, plan) };
+  return { ...plan, covers: coversOf(whole, new Set(plan.sites?.after.map(({ name }) => name))) };
 }
 
 /**

@@ -6,7 +6,7 @@ import type { Replayed } from '../answers.ts';
 import type { Client } from '../client/client.ts';
 import type { Run } from '../command.ts';
 import type { Context } from '../context.ts';
-import { connectionFailure, Failure, usageFailure } from '../failure.ts';
+import { Failure, usageFailure } from '../failure.ts';
 import { show } from '../fields.ts';
 import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
@@ -165,11 +165,6 @@ export const rollback: Run = async (context, input) => {
   }
   showPlan(context, plan);
   showWarnings(context, input, plan.warnings);
-  const silent = state.members.filter(({ unreachable }) => unreachable).map(({ name }) => `'${name}'`);
-  if (silent.length > 0 && !input.flag('ignore-unreachable'))
-    throw connectionFailure(
-      `nothing was changed, because the cluster has no contact with ${silent.join(', ')}. To continue without those peers, add --ignore-unreachable.`,
-    );
   await agree(context, plan);
   const again = `--to ${moment.until}${effective ? ' --effective' : ''}${peer === undefined ? '' : ` --peer ${shellWord(peer)}`}`;
   return run(context, input, client, plan, planFor, again);

@@ -67,6 +67,7 @@ function checkPeers(peers: readonly ParsedPeer[], refuse: Refuse): readonly Peer
       parsed[field] ? [[field, parsed[field].value]] : [],
     );
     const peer: PeerSpec = {
+      address: '',
       api_access: 'open',
       ...Object.fromEntries(stated),
       ...checkUplinks(parsed, refuse),

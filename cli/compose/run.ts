@@ -29,6 +29,8 @@ export interface RunOutcome {
   /** Why the run stopped early. */
   readonly failure: Failure | undefined;
   readonly peers: readonly PeerProgress[];
+  /** The names of the members that were off, and get the changes when they return. */
+  readonly following?: readonly string[];
 }
 
 export interface RunRequest {
@@ -136,7 +138,11 @@ export async function carryOut(request: RunRequest, deps: RunDeps): Promise<RunO
       );
     });
   }
-  return { steps: outcomes, failure, peers };
+  const answered = new Set(peers.map(({ peer }) => peer));
+  const following = before.members.flatMap(({ id, name }) =>
+    absent.has(id) && !answered.has(name) ? name : [],
+  );
+  return { steps: outcomes, failure, peers, following };
 
   function readPatiently(): Promise<ClusterState> {
     return patiently(clock, () => readCluster(client));

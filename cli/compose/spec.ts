@@ -1,7 +1,7 @@
 import type { RuleSettings } from '../../src/commands/access/terms.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { type Choice, choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
-import type { PeerSettings } from '../../src/vocabulary/peer-settings.ts';
+import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../src/vocabulary/route-settings.ts';
 import {
   mapPeers,
@@ -11,7 +11,7 @@ import {
   type SettingTable,
   type SettingValue,
 } from '../../src/vocabulary/service-settings.ts';
-import { rowsOf, settingsIn } from '../../src/vocabulary/setting.ts';
+import { type Row, rowsOf, settingsIn } from '../../src/vocabulary/setting.ts';
 import { type AddedSiteSettings, SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
 import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { sideText } from '../text/route-sides.ts';
@@ -39,6 +39,8 @@ export interface SiteSpec extends AddedSiteSettings {
   readonly links?: readonly string[];
   /** Names of peers. */
   readonly gateways: readonly string[];
+  /** The file does not say which peers serve the site, so its present gateways stay. */
+  readonly keepsGateways?: true;
   readonly shared_address: string | null;
   readonly networks: readonly string[];
   /** The sites and peers whose networks it may overlap. The cluster does not store this. */
@@ -63,9 +65,15 @@ export const SITE_KEYS = [
   }),
 ];
 
+/** A member needs no address in the file. */
+export const PEER_ROWS: readonly Row[] = PEER_SETTINGS.map(({ required: _, ...row }) =>
+  row.field === 'name' ? { ...row, required: true } : row,
+);
+
 /** A setting that is absent stays as it is. The reach is canonical and sorted. */
 export interface PeerSpec extends PeerSettings {
   readonly name: string;
+  /** Empty if the file omits it. */
   readonly address: string;
   readonly api_access: NonNullable<PeerSettings['api_access']>;
   /** Another site uses the same private address, so only the name identifies the peer. */

@@ -32,8 +32,7 @@ const PRUNE: Flag = {
 const IGNORE: Flag = {
   name: 'ignore-unreachable',
   type: 'boolean',
-  summary:
-    'Continue without the peers that are unreachable. If such a peer has not joined the cluster yet, its services are skipped too.',
+  summary: 'Continue without the new peers that are unreachable, and skip their services.',
 };
 const STRICT: Flag = { name: 'strict', type: 'boolean', summary: 'Treat warnings as errors.' };
 const CREDENTIALS: Flag = {

@@ -1,10 +1,9 @@
 import { type TSchema, Type } from 'typebox';
 import { RULE_KEYS } from '../../cli/compose/access/spec.ts';
-import { nestFields, SERVICE_FIELDS, SITE_KEYS } from '../../cli/compose/spec.ts';
+import { nestFields, PEER_ROWS, SERVICE_FIELDS, SITE_KEYS } from '../../cli/compose/spec.ts';
 import { NameField } from '../../events/catalogue/fields.ts';
 import { schemaOf } from '../../events/catalogue/service.ts';
 import { PROTOCOLS } from '../../src/vocabulary/net/route-choice.ts';
-import { PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
 import type { Row } from '../../src/vocabulary/setting.ts';
 
@@ -25,7 +24,7 @@ const Port = Type.Union([
 /** An absent setting of a peer stays as it is, and so do a lock and `on_failure`. */
 const stays = (row: Row) =>
   ['locked', 'on_failure'].includes(row.field) ||
-  (PEER_SETTINGS.some((one) => one === row) && !row.required && row.field !== 'api_access');
+  (PEER_ROWS.some((one) => one === row) && !row.required && row.field !== 'api_access');
 
 const fieldsOf = (rows: readonly Row[]) =>
   Object.fromEntries(
@@ -110,7 +109,7 @@ const Service = Type.Object(
 
 const Peer = Type.Object(
   {
-    ...fieldsOf(PEER_SETTINGS),
+    ...fieldsOf(PEER_ROWS),
     shared_address: Type.Optional(
       orVariable(
         Type.Boolean(),

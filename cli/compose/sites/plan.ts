@@ -47,20 +47,33 @@ export interface SitePlan {
 export const isSameValue = (a: SiteSpec[SiteField], b: SiteSpec[SiteField]): boolean =>
   JSON.stringify([a || []].flat().sort()) === JSON.stringify([b || []].flat().sort());
 
-/** By id, by name, and then by gateways: a site with another name and the same gateways was renamed. */
+/** By id, by name, and then by gateways or networks: a site with another name and the same of those was renamed. */
 function matchSites(wanted: readonly WantedSite[], current: readonly SiteState[]) {
   const matched = new Map<WantedSite, SiteState>();
   const free = new Set(current);
-  const matchBy = (isSame: (site: WantedSite, other: SiteState) => boolean) => {
+  const matchBy = (
+    keysOf: (site: WantedSite) => readonly string[],
+    fits: (site: WantedSite, other: SiteState) => boolean = () => true,
+  ) => {
+    const byKey = new Map(
+      [...free].flatMap((site) => keysOf(site).map((key) => [key, site] as const)).reverse(),
+    );
     for (const site of wanted.filter((one) => !matched.has(one))) {
-      const found = [...free].find((other) => isSame(site, other));
+      const found = keysOf(site)
+        .flatMap((key) => byKey.get(key) ?? [])
+        .find((other) => free.has(other) && fits(site, other));
       if (found && free.delete(found)) matched.set(site, found);
     }
   };
-  matchBy((site, { id }) => site.id === id);
-  matchBy((site, { name }) => site.name === name);
+  matchBy(({ id }) => (id ? [id] : []));
+  matchBy(({ name }) => [name]);
   matchBy(
-    (site, { gateways }) => gateways.length > 0 && gateways.every((one) => site.gateways.includes(one)),
+    ({ gateways }) => gateways,
+    (site, { gateways }) => gateways.every((one) => site.gateways.includes(one)),
+  );
+  matchBy(
+    ({ networks }) => networks,
+    (site, { networks }) => site.keepsGateways === true && isSameValue(site.networks, networks),
   );
   return { matched, unlisted: [...free] };
 }
@@ -84,14 +97,18 @@ function changeOf(after: SiteSpec, before: SiteState | undefined): readonly Site
     : [{ kind: 'site', action: 'change', name: before.name, before, after, fields }];
 }
 
+const byId = <Site extends WantedSite>(sites: readonly Site[]): ReadonlyMap<string | undefined, Site> =>
+  new Map(sites.flatMap((site) => (site.id ? [[site.id, site]] : [])));
+
 /** Gives both ends each link. The standby hub and a link stay if the file says nothing about them, unless it prunes. */
 function withPlaces(sites: readonly WantedSite[], kept: readonly SiteState[], current: readonly SiteState[]) {
-  const named = (name: string) =>
-    sites.find(({ id }) => id && id === current.find((one) => one.name === name)?.id);
+  const [now, before] = [byId(sites), byId(kept)];
+  const ids = new Map(current.map(({ id, name }) => [name, id]));
+  const named = (name: string) => now.get(ids.get(name));
   const hasStandby = sites.some((site) => site.standby_hub);
   const layout = layoutOf(
     sites.map((site) => {
-      const old = kept.find(({ id }) => id === site.id);
+      const old = before.get(site.id);
       const unstated = (old?.links ?? [])
         .flatMap((name) => named(name) ?? [])
         .filter((other) => !other.links);
@@ -113,8 +130,9 @@ export function planSites(
 ): SitePlan {
   const { matched, unlisted } = matchSites(wanted, current);
   const staying = unlisted.filter((site) => !removable(site));
+  const stated = new Set(wanted.flatMap((site) => site.gateways));
   for (const { name, gateways } of staying) {
-    const taken = gateways.find((one) => wanted.some((site) => site.gateways.includes(one)));
+    const taken = gateways.find((one) => stated.has(one));
     if (taken !== undefined)
       throw configurationFailure(
         `'${taken}' is a gateway of site '${name}', which is not in the file. Add that site with its other gateway, or delete it with --prune.`,
@@ -125,10 +143,14 @@ export function planSites(
     [
       ...wanted.map((site) => {
         // The access rules need these, and a file that omits them keeps them.
-        const { id, groups, counts_as } = matched.get(site) ?? {};
+        const { id, groups, counts_as, gateways: serving = [] } = matched.get(site) ?? {};
+        const gateways = [
+          ...site.gateways,
+          ...(site.keepsGateways ? serving.filter((one) => !stated.has(one)) : []),
+        ];
         const kept =
           groups && membersAt({ networks: site.networks, groups }).map(({ name, cidr }) => `${name}=${cidr}`);
-        return { ...(kept && { groups: kept }), ...(counts_as && { counts_as }), ...site, id };
+        return { ...(kept && { groups: kept }), ...(counts_as && { counts_as }), ...site, gateways, id };
       }),
       ...staying.map(({ standby_hub: _, links: __, ...site }) =>
         hasHub ? { ...site, hub: false, branches_reach: null } : site,
@@ -138,22 +160,18 @@ export function planSites(
     current,
   );
   // The routes of a deleted site do not pass to another site that takes its name.
-  const nameOf = ({ id, name }: SiteState): string =>
-    after.find((site) => site.id === id)?.name ?? (after.some((site) => site.name === name) ? id : name);
+  const [later, names] = [byId(after), new Set(after.map(({ name }) => name))];
+  const nameOf = ({ id, name }: SiteState): string => later.get(id)?.name ?? (names.has(name) ? id : name);
   const renamed = new Map(
     current.map((site) => [site.name, nameOf(site)] as const).filter(([was, is]) => was !== is),
   );
   const linksOf = ({ links = [] }: SiteState) => links.map((name) => renamed.get(name) ?? name);
   const present = current.map((site) => ({ ...site, links: linksOf(site) }));
+  const presentById = byId(present);
   const isUnconnected = after.length > 1 && matched.size < wanted.length && !after.some(({ hub }) => hub);
   return {
     changes: [
-      ...after.flatMap((site) =>
-        changeOf(
-          site,
-          present.find(({ id }) => id === site.id),
-        ),
-      ),
+      ...after.flatMap((site) => changeOf(site, presentById.get(site.id))),
       ...unlisted
         .filter(removable)
         .map(

@@ -15,7 +15,7 @@ import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import { didYouMean } from '../../../src/vocabulary/text/suggest.ts';
 import { type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
-import type { ParsedFile, ParsedService, ParsedSite } from '../document.ts';
+import type { ParsedFile, ParsedPeer, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
 import { hasEndsOf, type Link, linkDefaults, linkName, linkRoutes, linksOf, overlapsOf } from './spec.ts';
 import { withSites } from './staged.ts';
@@ -43,6 +43,9 @@ export function checkSites(
   if (sites === undefined) return undefined;
   const hubs = new Map<string, string>();
   const checked: SiteSpec[] = [];
+  const byName = new Map(peers.map((peer) => [peer.name, peer]));
+  const listed = new Map(file.peers.map((peer) => [peer.name.value, peer]));
+  const earlier = createRivals();
   for (const parsed of sites) {
     const { name, hub, standby_hub, links, covers } = parsed;
     if (hub?.value)
@@ -69,18 +72,69 @@ export function checkSites(
       ...(links && { links: links.value }),
       ...(covers && { covers: covers.value }),
     };
-    const viewsWith = (site: SiteSpec) => withSites(peers, [...checked, site]);
+    const gateways = parsed.gateways?.value ?? [name.value];
+    const words = [
+      name.value,
+      ...gateways,
+      ...(parsed.groups?.value ?? []).map((one) => one.replace(/\s*=.*/s, '')),
+    ];
+    const rivals = earlier.of(words);
+    const named = gateways.flatMap((one) => byName.get(one) ?? []);
+    const viewsWith = (site: SiteSpec) => withSites(named, [...rivals, site]);
     const site = { ...checkValues(parsed, empty, viewsWith(empty), refuse), name: name.value };
-    checked.push({ ...site, gateways: checkGateways(parsed, file, viewsWith(site), refuse) });
+    // The hubs are where a cluster begins. Any other site can wait for its host.
+    const isOpen = parsed.gateways
+      ? gateways.length === 0
+      : !(listed.has(name.value) || hub?.value || standby_hub?.value);
+    const whole: SiteSpec = isOpen
+      ? { ...site, keepsGateways: true }
+      : { ...site, gateways: checkGateways(parsed, listed, viewsWith(site), refuse) };
+    checked.push(whole);
+    earlier.add(words, whole);
   }
   const views = withSites(
     peers,
     checked.map((site) => ({ ...site, standby_hub: false, links: [] })),
   );
   checkSecondPaths(sites, views, refuse);
+  refuseMisspelled(sites, checked, peers, refuse);
   checkOverlaps(sites, checked, peers, refuse);
   checkReferences(file, refuse);
   return checked;
+}
+
+/** A site is checked beside the hub and the earlier sites that use one of its names, because all pairs would take squared time. */
+function createRivals() {
+  const byWord = new Map<string, readonly SiteSpec[]>();
+  const HUB = '';
+  return {
+    of: (words: readonly string[]) => [
+      ...new Set([HUB, ...words].flatMap((word) => byWord.get(word.normalize()) ?? [])),
+    ],
+    add(words: readonly string[], site: SiteSpec): void {
+      for (const word of new Set([...words, ...(site.hub ? [HUB] : [])].map((one) => one.normalize())))
+        byWord.set(word, [...(byWord.get(word) ?? []), site].slice(0, 2));
+    },
+  };
+}
+
+/** A slip in a name would leave a site waiting for the peer that stands beside it in the file. */
+function refuseMisspelled(
+  parsed: readonly ParsedSite[],
+  sites: readonly SiteSpec[],
+  peers: readonly PeerSpec[],
+  refuse: Refuse,
+): void {
+  const gateways = new Set(sites.flatMap((site) => site.gateways));
+  const idle = peers.flatMap(({ name, address }) => (address && !gateways.has(name) ? name : []));
+  for (const [at, { name, gateways: stated }] of parsed.entries()) {
+    const hint = sites[at]?.keepsGateways && !stated && name.value ? didYouMean(name.value, idle) : '';
+    if (hint !== '')
+      refuse(
+        name.at,
+        `site '${name.value}' needs 'gateways', because no peer has its name.${hint} If it has no host yet, write 'gateways: []'`,
+      );
+  }
 }
 
 /** One setting at a time, so that each fault has its place. */
@@ -98,19 +152,18 @@ function checkValues(parsed: ParsedSite, empty: SiteSpec, views: Views, refuse: 
 
 function checkGateways(
   { name, gateways }: ParsedSite,
-  { peers }: ParsedFile,
+  peers: ReadonlyMap<string, ParsedPeer>,
   views: Views,
   refuse: Refuse,
 ): readonly string[] {
   const { value, at } = gateways ?? { value: name.value === '' ? [] : [name.value], at: name.at };
-  const names = peers.map((peer) => peer.name.value);
   for (const gateway of value) {
-    const peer = peers[names.indexOf(gateway)];
-    if (peer === undefined && !names.includes(''))
+    const peer = peers.get(gateway);
+    if (peer === undefined && !peers.has(''))
       refuse(at, () =>
         gateways
-          ? `gateways names '${gateway}', which is not one of the peers.${didYouMean(gateway, names)}`
-          : `site '${gateway}' needs 'gateways', because no peer has its name.${didYouMean(gateway, names)}`,
+          ? `gateways names '${gateway}', which is not one of the peers.${didYouMean(gateway, [...peers.keys()])}`
+          : `site '${gateway}' needs 'gateways', because no peer has its name.${didYouMean(gateway, [...peers.keys()])}`,
       );
     if (peer?.client_networks)
       refuse(
@@ -120,8 +173,7 @@ function checkGateways(
   }
   const distinct = [...new Set(value)] as PeerId[];
   const site = views.sites().get(name.value) as SiteView;
-  // An export has a site that has lost its gateway.
-  if (value.length > 0 && value.every((one) => names.includes(one)))
+  if (value.length > 0 && value.every((one) => peers.has(one)))
     attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks));
   return distinct;
 }
@@ -239,8 +291,9 @@ export function withLinkDefaults(
   sites: readonly SiteSpec[] = [],
 ): readonly ParsedService[] {
   const links = new Map<ParsedService, ParsedService>();
+  const byEntry = Map.groupBy(services, ({ source_peer }) => source_peer.value);
   for (const link of linksOf(sites)) {
-    const between = services.filter((one) =>
+    const between = (byEntry.get(link.entry) ?? []).filter((one) =>
       hasEndsOf(link, { source_peer: one.source_peer.value, target_peer: one.target_peer.value }),
     );
     const routed = between.filter((one) => hasLinkRoute(one, link));

@@ -18,13 +18,15 @@ export type SiteStep =
 const isLayout = ({ field }: SiteChange['fields'][number]): boolean =>
   LAYOUT_FIELDS.some((one) => one === field);
 
-const takesFrom = ({ after }: SiteChange, { before }: SiteChange): boolean =>
-  after?.name === before?.name || Boolean(after?.gateways.some((one) => before?.gateways.includes(one)));
+const heldBy = (site: SiteSpec | undefined): readonly string[] =>
+  site ? [`site ${site.name}`, ...site.gateways.map((name) => `peer ${name}`)] : [];
 
 /** A site gives up a gateway or a name before another takes it. The agent refuses a swap, and says what to do. */
 function inTurn(changes: readonly SiteChange[]): readonly SiteChange[] {
-  const ready = changes.filter((one) => !changes.some((other) => other !== one && takesFrom(one, other)));
-  return ready.length === 0 ? changes : [...ready, ...inTurn(changes.filter((one) => !ready.includes(one)))];
+  const holders = new Map(changes.flatMap((one) => heldBy(one.before).map((key) => [key, one] as const)));
+  const isReady = (one: SiteChange) => heldBy(one.after).every((key) => (holders.get(key) ?? one) === one);
+  const ready = changes.filter(isReady);
+  return ready.length === 0 ? changes : [...ready, ...inTurn(changes.filter((one) => !isReady(one)))];
 }
 
 export function siteSteps(plan: SitePlan | undefined): readonly SiteStep[] {

@@ -78,6 +78,9 @@ export const RUN = Type.Object(
     cluster_id: Nullable(ClusterIdField),
     correlation_id: Nullable(Type.String({ description: 'Of all events of the run.' })),
     plan: PLAN,
+    will_follow: Type.Array(Type.String(), {
+      description: 'The unreachable peers, which apply the changes when they return.',
+    }),
     steps: Type.Array(
       Type.Object({ step: Type.String(), state: oneOf('done', 'failed', 'not tried') }, strict),
     ),

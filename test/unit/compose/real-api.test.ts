@@ -189,6 +189,28 @@ t.test('a peer that goes while its changes are made is in the account', async (t
   const applied = await compose('apply', file, '--yes', '--json');
   t.ok(gone, applied.stderr);
   t.match(JSON.parse(applied.stdout), { peers: [{ peer: local }, { peer: 'paris' }] }, applied.stderr);
+
+  writeFileSync(file, readFileSync(file, 'utf8').replace('10.1.0.0/16', '10.2.0.0/16'));
+  const without = await compose('apply', file, '--yes', '--json');
+  t.match(
+    [without.code, JSON.parse(without.stdout)],
+    [0, { changed: true, will_follow: ['paris'] }],
+    'one that is off follows',
+  );
+  t.match(await compose('rollback', '--yes'), { code: 0, stdout: /when they return: paris\.\n$/ });
+});
+
+t.test('another encoding is refused, from a file, from stdin and in the variables', async (t) => {
+  const home = createHome();
+  t.teardown(() => home.remove());
+  const bytes = Buffer.from('# f\u00fcr die Kasse\n', 'latin1');
+  const file = join(home.directory, 'latin1');
+  writeFileSync(file, bytes);
+  for (const argv of [[file], ['-'], ['--env-file', file]])
+    t.match(await home.spawn(['compose', 'validate', ...argv], { stdin: bytes }), {
+      code: 3,
+      stderr: /is not UTF-8 text/,
+    });
 });
 
 t.test('init, fmt and validate ask nobody', async (t) => {
