@@ -466,8 +466,8 @@ class Runner implements Projections {
       ]);
     const rules = this.#fold.accessRules().map(({ key }) => key);
     const { all, layout, blocked, hasTable } = this.#fold.sites();
-    const named = all.flatMap(({ id, groups, counts_as }) =>
-      groups || counts_as ? [id, groups, counts_as] : [],
+    const named = all.flatMap(({ id, groups, counts_as, mapped_networks }) =>
+      groups || counts_as || mapped_networks ? [id, groups, counts_as, mapped_networks] : [],
     );
     return JSON.stringify([peers, layout, blocked, hasTable, rules, named]);
   }

@@ -1,5 +1,6 @@
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { linkedWith } from '../../projections/sites/layout.ts';
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import type { SiteLayout } from '../../projections/views.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_SITE_SETTINGS, LIST_EDITS, SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
@@ -24,6 +25,9 @@ import { noteHiddenStandby } from './site-links.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
+
+/** The mapped networks stand among the site's networks. */
+const OWN_COLUMNS = ADDED_SITE_SETTINGS.filter(({ field }) => field !== 'mapped_networks');
 
 const readSites = (client: Client): Promise<Sites> => client.get('/v1/sites');
 
@@ -106,11 +110,11 @@ export const list: Run = async (context) => {
         paint: (state, style) => (state === 'connected' ? style.green(state) : style.red(state)),
       },
       { title: 'GATEWAYS', value: gatewaysText },
-      { title: 'NETWORKS', value: ({ networks }) => networks.join(',') },
+      { title: 'NETWORKS', value: (site) => spelledNetworks(site).join(',') },
       ...(answer.layout?.links
         ? [{ title: 'LINKS', value: (site: Site) => linkedNames(answer, site).join(',') || '-' }]
         : []),
-      ...ADDED_SITE_SETTINGS.filter(({ field }) => answer.sites.some((site) => field in site)).map(
+      ...OWN_COLUMNS.filter(({ field }) => answer.sites.some((site) => field in site)).map(
         ({ title, field }) => ({
           title: title.toUpperCase(),
           value: (site: Site) => String(site[field] ?? '-'),
@@ -138,8 +142,8 @@ async function settingsOf(client: Client, input: Input, gateways = input.list('g
 const show = ({ output }: Context, site: Site) =>
   output.fields(site, [
     ['Site', site.name],
-    ['Networks', site.networks.join(', ')],
-    ...ADDED_SITE_SETTINGS.flatMap(({ title, field }) =>
+    ['Networks', spelledNetworks(site).join(', ')],
+    ...OWN_COLUMNS.flatMap(({ title, field }) =>
       field in site ? [[title, [site[field]].flat().join(', ')] as const] : [],
     ),
     ['Gateways', gatewaysText(site)],
@@ -176,6 +180,13 @@ async function noteInternet({ terminal }: Context, client: Client, site: Site): 
     );
 }
 
+async function noteSameSubnet({ terminal }: Context, client: Client, site: Site): Promise<void> {
+  if (site.mapped_networks === undefined) return;
+  const { conditions = [] } = (await client.get('/v1/cluster/status').catch(() => undefined)) ?? {};
+  for (const { code, text, remedy } of conditions)
+    if (code === 'site-same-subnet') terminal.note(printable(`Warning: ${text} ${remedy}`));
+}
+
 export const create: Run = async (context, input) => {
   const client = await context.client();
   const name = input.arg(0);
@@ -190,7 +201,9 @@ export const create: Run = async (context, input) => {
   };
   const change = { method: 'POST', path: '/v1/sites', body } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
-  await show(context, await client.post(change.path, change));
+  const site = await client.post(change.path, change);
+  await show(context, site);
+  await noteSameSubnet(context, client, site);
   if (layout === null)
     context.terminal.note("Note: to carry traffic between the sites, run 'arctic sites connect'.");
   return EXIT.success;
@@ -219,6 +232,7 @@ export const update: Run = async (context, input) => {
   if (groups && input.list('groups'))
     for (const note of ungroupedNotes(groups, site, await accessRulesOf(client)))
       context.terminal.note(printable(note));
+  await noteSameSubnet(context, client, site);
   if (input.text('internet-through') === 'hub') await noteInternet(context, client, site);
   return EXIT.success;
 };

@@ -1,6 +1,7 @@
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { Document, isCollection, isMap, isScalar } from 'yaml';
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import { type AccessTerms, termsKey } from '../../src/vocabulary/access.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { splitAddress } from '../../src/vocabulary/net/address.ts';
@@ -175,6 +176,7 @@ const siteData = ({
   gateways,
   shared_address,
   networks,
+  mapped_networks,
   covers = [],
   ...added
 }: SiteSpec) => ({
@@ -183,7 +185,7 @@ const siteData = ({
   ...(standby_hub && { standby_hub }),
   ...(!isDeepStrictEqual(gateways, [name]) && { gateways: gateways.map(literal) }),
   ...(shared_address !== null && { shared_address }),
-  networks,
+  networks: spelledNetworks({ networks, mapped_networks }),
   ...changedIn(ADDED_SITE_SETTINGS, added),
   ...(links.some((other) => other > name) && { links: links.filter((other) => other > name).map(literal) }),
   ...(covers.length > 0 && { covers: covers.map(literal) }),

@@ -104,6 +104,10 @@ export const SITES: Group = {
           says: 'paris has a new VLAN',
         },
         {
+          line: 'arctic sites update shop2 --networks 192.168.1.0/24=10.201.2.0/24',
+          says: 'another site has the same subnet',
+        },
+        {
           line: 'arctic sites update paris --add-networks 10.1.5.0/24 --as tills',
           says: "the rules for 'tills' cover it",
         },

@@ -3,10 +3,12 @@
 import { type AccessEnd, groupNameOf } from '../../src/vocabulary/access.ts';
 import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
 import { withoutNetworks } from '../../src/vocabulary/net/cidr.ts';
+import { imageOf } from '../../src/vocabulary/net/mapping.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { membersAt } from '../sites/groups.ts';
 import { countsAsBranch } from '../sites/layout.ts';
+import { secondPrefixes } from '../sites/mappings.ts';
 import type { SitesView, SiteView } from '../views.ts';
 
 export const EVERYWHERE = ['0.0.0.0/0', '::/0'] as Cidr[];
@@ -39,12 +41,22 @@ function resolver(sites: SitesView) {
       ? sites.all.filter((site) => countsAsBranch(sites.layout?.hub_id, site))
       : [sites.get(end) ?? []].flat();
 
+  const seconds = sites.all.flatMap(secondPrefixes);
+  /** A host with a second prefix has two addresses, and a rule for one holds for both. */
+  const withTwins = (cidr: Cidr): readonly Cidr[] => [
+    cidr,
+    ...seconds.flatMap(({ real, seen }) => imageOf(cidr, real, seen) ?? imageOf(cidr, seen, real) ?? []),
+  ];
+
   function resolve(end: AccessEnd): readonly Cidr[] {
     if (end === 'all') return EVERYWHERE;
     if (end === 'internet') return UNICAST.flatMap((range) => without(range, [...NOT_PUBLIC, ...owned]));
     const group = groupNameOf(end);
-    if (group) return sites.all.flatMap(membersAt).flatMap(({ name, cidr }) => (name === group ? cidr : []));
-    return end.includes('/') ? [end as Cidr] : sitesOf(end).flatMap(ownNetworks);
+    if (group)
+      return sites.all
+        .flatMap(membersAt)
+        .flatMap(({ name, cidr }) => (name === group ? withTwins(cidr) : []));
+    return end.includes('/') ? withTwins(end as Cidr) : sitesOf(end).flatMap(ownNetworks);
   }
 
   const known = new Map<string, readonly Cidr[]>();

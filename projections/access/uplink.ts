@@ -2,8 +2,11 @@
  * The rules for the traffic that a site's gateway forwards to and from its own uplink. Only a `deny` or `block` that names `internet`
  * holds there, so `deny --from all --to all` cuts no office off the internet. Every `allow` is an exception. Pure.
  */
-import type { SiteId } from '../../src/vocabulary/brand.ts';
+
+import type { Cidr, SiteId } from '../../src/vocabulary/brand.ts';
+import { imageOf } from '../../src/vocabulary/net/mapping.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { hiddenAt, mappingsOf } from '../sites/mappings.ts';
 import type { AccessPolicy, PolicyRule } from './contract.ts';
 import { EVERYWHERE, endsIn } from './ends.ts';
 import { type PolicyInput, resolveRule, withAction } from './policy.ts';
@@ -23,6 +26,17 @@ export function uplinkPolicy(
   const { networksOf, sitesOf } = endsIn(sites);
   const internet = networksOf(['internet']);
   const { overlaps } = networkIndex(internet);
+  const [mappings, isHidden] = [mappingsOf(sites.get(site)), hiddenAt(sites.get(site))];
+  /** On its own uplink, a host of a mapped network has its real address. */
+  const withReal = (networks: readonly Cidr[]): readonly Cidr[] =>
+    mappings.length === 0
+      ? networks
+      : [
+          ...networks.filter((cidr) => !isHidden(cidr)),
+          ...networks.flatMap((cidr) =>
+            mappings.flatMap(({ real, seen }) => imageOf(cidr, seen, real) ?? []),
+          ),
+        ];
 
   function policyFor(direction: Direction): AccessPolicy {
     const [near, far] = direction === 'outbound' ? (['from', 'to'] as const) : (['to', 'from'] as const);
@@ -35,7 +49,9 @@ export function uplinkPolicy(
       (rule): PolicyRule => {
         const { publicSources: _, ...terms } = resolveRule(sites, rule);
         // Every host behind the gateway belongs to its site, also one with a delegated IPv6 prefix.
-        const hosts = sitesOf(rule[near]).includes(site as SiteId) ? EVERYWHERE : networksOf(rule[near]);
+        const hosts = sitesOf(rule[near]).includes(site as SiteId)
+          ? EVERYWHERE
+          : withReal(networksOf(rule[near]));
         const outside = rule.action === 'allow' ? networksOf(rule[far]) : internet;
         const [sources, destinations] = direction === 'outbound' ? [hosts, outside] : [outside, hosts];
         return { ...terms, sources, origins: [], destinations };

@@ -1,4 +1,5 @@
 import type { Cidr, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
+import type { Mapping } from '../../src/vocabulary/net/mapping.ts';
 import type { Choice } from '../../src/vocabulary/net/route-choice.ts';
 import type { RouteSites } from '../../src/vocabulary/sites.ts';
 import type { AccessPolicy } from '../access/contract.ts';
@@ -248,6 +249,14 @@ export interface Protection {
   readonly defaults: DefaultRoutes;
 }
 
+/** The networks of this host's site that other sites see under another prefix. */
+export interface DesiredMapping {
+  /** A second prefix has `viewers`: the networks of the sites that use it. */
+  readonly networks: readonly (Mapping & { readonly viewers?: readonly Cidr[] })[];
+  /** The remote clients whose addresses this site's servers see, although no site's route leads to them. */
+  readonly clients: readonly Cidr[];
+}
+
 export interface DesiredFirewall {
   /** Services whose source is this peer and that carry TCP; each has its mark. */
   readonly services: readonly {
@@ -302,6 +311,7 @@ export interface DesiredFirewall {
   readonly signed_sources?: readonly Cidr[];
   /** Absent unless a rule denies something. */
   readonly access?: DesiredAccess;
+  readonly mapping?: DesiredMapping;
   /** Nothing is captured; only the guard stands. Set by src/desired-state while this host is a clone. */
   readonly guard_only?: true;
 }

@@ -1,13 +1,15 @@
 /** The client networks of the cluster, as one entry sees them. Pure. */
+
 import type { PeerId } from '../../src/vocabulary/brand.ts';
 import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { hiddenAt, hiddenNetworks } from '../sites/mappings.ts';
 import { isRankedBySites } from '../sites/table.ts';
 import type { PeerView, ServiceView, SitesView } from '../views.ts';
 import { type Ends, namedExits } from './relevant.ts';
 
 export interface Declared {
-  /** The entry's client networks, which are those of its site. */
+  /** The entry's client networks, which are those of its site, and the real networks behind those. */
   readonly own: readonly string[];
   /** Those of all other sites. */
   readonly others: readonly string[];
@@ -35,11 +37,16 @@ export function declaredAt(peers: readonly Owner[], entry: PeerId, sites: SitesV
     site_id === undefined ? membership === 'member' && id !== entry : site_id !== self?.site_id;
   let others: readonly string[] | undefined;
   let unranked: typeof others;
+  const site = sites?.get(self?.site_id);
+  const isHidden = hiddenAt(site);
   return {
-    own: self?.client_networks ?? [],
+    own: [...(self?.client_networks ?? []), ...hiddenNetworks(site)],
     // A preview asks for every entry of the cluster, and few of them need this.
     get others() {
-      others ??= peers.filter(isOther).flatMap(({ client_networks = [] }) => client_networks);
+      others ??= peers
+        .filter(isOther)
+        .flatMap(({ client_networks = [] }) => client_networks)
+        .filter((cidr) => !isHidden(cidr));
       return others;
     },
     get unranked() {

@@ -11,6 +11,7 @@ import { addToSum, firewallDigester, routeText, type SummedClass } from './firew
 import { guardedNetworks } from './guarded-networks.ts';
 import { deriveInterfaces } from './interfaces.ts';
 import { deriveIptun } from './iptun.ts';
+import { desiredMapping } from './mapping.ts';
 import { serviceMarks } from './marks.ts';
 import { type KernelNumbers, NO_NUMBERS, renewNumbers } from './numbers.ts';
 import { relevantServices } from './relevant.ts';
@@ -41,6 +42,7 @@ export function deriveServices(
   const iptun = deriveIptun(views, relevant, numbers.peers);
   const tproxy = tproxyServices(views, relevant, marks, local);
   const access = desiredAccess(views, local, relevant, iptun);
+  const mapping = desiredMapping(views, local, tproxy);
   return {
     interfaces: deriveInterfaces(relevant, marks),
     firewall: {
@@ -50,6 +52,7 @@ export function deriveServices(
       }),
       ...partnerSources(views, local, tproxy),
       ...(access && { access }),
+      ...(mapping && { mapping }),
       ...(views.peers.get(local)?.forward_rules === 'apply' && { applies_forward_rules: true }),
     },
     tproxy,

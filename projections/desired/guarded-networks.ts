@@ -1,7 +1,9 @@
 /** Finds the networks at both ends of the services with `reject` that name a host as an exit, whether they run or not. Pure. */
+
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
+import { hiddenAt, hiddenNetworks } from '../sites/mappings.ts';
 import type { ServiceView, Views } from '../views.ts';
 import type { GuardedNetworks } from './contract.ts';
 import { bypassesOf, remoteNetworks } from './guarded-arrivals.ts';
@@ -43,17 +45,18 @@ export function guardedNetworks(views: Views, relevant: Relevant, exit: PeerId):
   const servers = serversOf(views, relevant.guarded);
   const keeping = relevant.guarded.filter(({ keep_source }) => keep_source);
   const { client_networks = [], site_id } = views.peers.get(exit) ?? {};
-  const own = networkIndex(client_networks);
+  const site = views.sites().get(site_id);
+  const [local, isHidden] = [[...client_networks, ...hiddenNetworks(site)], hiddenAt(site)];
+  const own = networkIndex(local);
   const served = networkIndex(servers.map(({ cidr }) => cidr));
   // A summary that contains this site does not say which of its addresses are remote.
   const isRemote = (cidr: Cidr) => !own.has(cidr) && !own.hasPartOf(cidr) && !served.hasPartOf(cidr);
   const shown = keeping.length === 0 ? [] : clientsOf(views, keeping, exit);
-  const networksOf = (some: typeof shown) => [
-    ...new Set([...new Set(some.map(({ networks }) => networks))].flat()),
-  ];
+  const networksOf = (some: typeof shown) =>
+    [...new Set([...new Set(some.map(({ networks }) => networks))].flat())].filter((cidr) => !isHidden(cidr));
   const clients = networksOf(shown);
   const whole = networksOf(shown.filter(({ isNarrow }) => !isNarrow));
-  const remote = whole.length === 0 ? [] : remoteNetworks(views, relevant, whole, client_networks);
+  const remote = whole.length === 0 ? [] : remoteNetworks(views, relevant, whole, local);
   const bypasses = bypassesOf(views, relevant, exit, { clients, servers, remote });
   return {
     clients: clients.filter(isRemote).sort(),

@@ -1,7 +1,9 @@
 /** Finds the remote networks that the configuration protects at a host, and those that it leaves open. Pure. */
+
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { blockedFor } from '../sites/blocked.ts';
+import { hiddenAt, hiddenNetworks } from '../sites/mappings.ts';
 import { matchesOf } from '../sites/matches.ts';
 import { hasDeparted } from '../sites/view.ts';
 import type { ServiceView, Views } from '../views.ts';
@@ -52,17 +54,20 @@ export function configuredProtection(
   const networksOf = (peer: PeerId) => (views.peers.get(peer)?.client_networks ?? []) as readonly Cidr[];
   const isConnected = sites.layout !== undefined && self?.site_id !== undefined && !hasDeparted(self);
   const direct = entries.filter((one) => !hasReject(one));
+  const site = sites.get(self?.site_id);
+  const [own, isHidden] = [[...networksOf(local), ...hiddenNetworks(site)], hiddenAt(site)];
+  const others = isConnected ? sites.all.flatMap((one) => (one === site ? [] : one.networks)) : [];
   return {
-    sites: isConnected ? sites.all.flatMap(({ id, networks }) => (id === self.site_id ? [] : networks)) : [],
-    left: blockedFor(sites, self).map(({ cidr }) => cidr),
+    sites: others.filter((cidr) => !isHidden(cidr)),
+    left: blockedFor(sites, self).flatMap(({ cidr }) => (isHidden(cidr) ? [] : cidr)),
     routed: [
       ...clients.map((cidr) => ({ cidr, is_client: true as const })),
       ...wholeRoutes(views, [...entries, ...refusing].filter(hasReject)),
     ].filter(({ cidr }) => isPrivate(cidr)),
     exceptions: () => ({
-      released: [...networksOf(local), ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],
+      released: [...own, ...wholeRoutes(views, direct).map(({ cidr }) => cidr)],
       open: [
-        ...networksOf(local),
+        ...own,
         ...direct.flatMap((one) =>
           routesOf(views, one).flatMap((route) => destinationsOf(views, route, local)),
         ),

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
-import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { hiddenAt, secondPrefixes } from '../sites/mappings.ts';
 import { matchesOf } from '../sites/matches.ts';
 import { connectionOf } from '../sites/stored-connections.ts';
 import { relaysOf } from '../sites/table.ts';
@@ -13,6 +14,14 @@ import { matchesTraffic } from './precedence.ts';
 import { exitsOf, type Relevant } from './relevant.ts';
 import { treatmentOf } from './treatment.ts';
 
+/** The host's programs get its address in the first of these networks that has one, so a second prefix comes last. */
+function shownBy(views: Views, local: PeerId): readonly Cidr[] {
+  const site = views.sites().get(views.peers.get(local)?.site_id);
+  const [seconds, isHidden] = [secondPrefixes(site).map(({ seen }) => seen), hiddenAt(site)];
+  const claimed = claimsBehind(views, local).map(({ cidr }) => cidr);
+  return [...claimed.filter((cidr) => !seconds.includes(cidr) && !isHidden(cidr)), ...seconds];
+}
+
 /** The services that the TCP engine carries. */
 export function tproxyServices(
   views: Views,
@@ -21,7 +30,7 @@ export function tproxyServices(
   local: PeerId,
 ): DesiredServices['tproxy'] {
   const keeps = ({ keep_source }: ServiceView) => keep_source;
-  const shown = relevant.entries.some(keeps) ? claimsBehind(views, local).map(({ cidr }) => cidr) : [];
+  const shown = relevant.entries.some(keeps) ? shownBy(views, local) : [];
   const granted = relevant.exits.some(keeps) ? keptSourcesAt(views, local).sources : undefined;
   const common = (service: ServiceView, peer: PeerId): DesiredTproxyService => ({
     service_id: service.id,

@@ -1,7 +1,9 @@
 /** Decides from the configuration whether one flow reaches its server, for `which`. Pure. */
+
 import type { Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import type { Direction } from '../../src/vocabulary/closed-gateway.ts';
+import { imageOf } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { denialText } from '../../src/vocabulary/text/access-text.ts';
 import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
@@ -11,6 +13,7 @@ import { keptSourcesAt } from '../desired/kept-sources.ts';
 import { hostCidr, type LocalNetwork } from '../desired/local-networks.ts';
 import { exitsOf } from '../desired/relevant.ts';
 import { type Lookup, lookUpRoute, type Question } from '../lookup.ts';
+import { mappingsOf } from '../sites/mappings.ts';
 import type { Views } from '../views.ts';
 import { siteAt } from './entry.ts';
 
@@ -52,6 +55,8 @@ function strangerText(views: Views, entry: PeerId, source: Cidr, isAttached: boo
   const site = views.sites().get(site_id);
   const [address] = source.split('/');
   if (site === undefined) return `${address} is in no client network of ${name}, and the exit refuses it`;
+  const [seen] = mappingsOf(site).flatMap((one) => imageOf(source, one.real, one.seen)?.split('/')[0] ?? []);
+  if (seen) return `${address} is mapped, and no site sees that address. Ask with --from ${seen}`;
   if (site.local_networks?.some((cidr) => isWithin(source, cidr)))
     return `${address} is in a local network of site ${site.name}, and the other sites refuse it`;
   return `${address} is in no site, and the sites refuse it. To add its network, run 'arctic sites update ${isAttached ? shellWord(site.name) : 'SITE'} --add-networks CIDR'`;

@@ -1,5 +1,7 @@
 /** The networks that a joining branch gets without a full member's word. Setup and the deciding member apply the same rules. Pure. */
+
 import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
+import { seenPart } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import type { UsedNetwork } from '../../src/vocabulary/sites.ts';
 import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
@@ -36,7 +38,7 @@ const isGrantable = ({ kind, cidr: used }: UsedNetwork, cidr: string): boolean =
 /** What follows `--networks` or `--client-networks` in a full member's command. Undefined if a network belongs to another site. */
 export function grantWords(used: readonly UsedNetwork[], networks: readonly string[]): string | undefined {
   const covered = new Set<string>();
-  for (const cidr of networks)
+  for (const cidr of networks.map(seenPart))
     for (const rival of used.filter((one) => overlaps(one.cidr, cidr))) {
       if (!isGrantable(rival, cidr)) return undefined;
       if (rival.kind === 'summary') covered.add(rival.owner);

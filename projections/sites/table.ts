@@ -4,12 +4,14 @@
  *
  * Next hops lead one way: from a branch to the hub, and from both to the standby, which has none. So no packet can loop.
  */
+
 import type { Cidr, PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import { addressHex, networkHex, prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { ALL_SITES, INTERNET } from '../../src/vocabulary/sites.ts';
 import { memoEach } from '../desired/memo.ts';
 import type { Connection, PeerView, SiteLayout, SitesView, SiteView, Views } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
+import { hiddenAt } from './mappings.ts';
 
 export interface SiteTable {
   /** The networks of all sites, each once. */
@@ -72,12 +74,12 @@ export function otherBranch(
 export const isRankedBySites = (sites: SitesView, entry: PeerId | undefined): boolean =>
   sites.hasTable && isConnected(sites, entry);
 
-/** The networks that a destination site stands for. The entry's own networks stay local, even if another site claims them too. */
+/** The networks that a destination site stands for. The entry's own networks, seen or real, stay local, even if another site claims them too. */
 export function networksReached(sites: SitesView, named: string, entry: PeerId | undefined): readonly Cidr[] {
   const table = tableOf(sites);
-  const own = new Set(table.siteOf(entry)?.networks);
+  const [own, isHidden] = [new Set(table.siteOf(entry)?.networks), hiddenAt(table.siteOf(entry))];
   const reached = named === ALL_SITES ? table.networks : (sites.get(named)?.networks ?? []);
-  return reached.filter((cidr) => !own.has(cidr));
+  return reached.filter((cidr) => !own.has(cidr) && !isHidden(cidr));
 }
 
 export const isToInternet = ({ dest_site_id }: { readonly dest_site_id?: string }): boolean =>

@@ -1,9 +1,11 @@
 /** Follows the host's inner networks (desired-state/inner-networks.ts), and remembers them across a boot. */
+
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import type { DefaultRoutes } from '../../projections/desired/contract.ts';
 import { serversOf } from '../../projections/desired/guarded-routes.ts';
 import { relevantServices } from '../../projections/desired/relevant.ts';
+import { hiddenNetworks } from '../../projections/sites/mappings.ts';
 import type { Views } from '../../projections/views.ts';
 import {
   type Declared,
@@ -46,6 +48,7 @@ function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'd
     }),
     networks: [
       ...((self?.client_networks ?? []) as readonly Cidr[]),
+      ...hiddenNetworks(views.sites().get(self?.site_id)),
       ...servers.filter((cidr) => !onward.has(cidr)),
     ],
     isGateway: self?.site_id !== undefined,

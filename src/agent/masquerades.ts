@@ -59,7 +59,10 @@ function scopeOf(
   const keeping = entries.filter(({ kept_sources }) => kept_sources);
   const declared = keeping[0]?.kept_sources;
   const services = new Set(keeping.map(({ service_id }) => service_id));
-  return declared && { declared, local, destinations: destinationsOf(firewall, services) };
+  const real = firewall.mapping?.networks.map((one) => one.real) ?? [];
+  return (
+    declared && { declared, local: [...local, ...real], destinations: destinationsOf(firewall, services) }
+  );
 }
 type Scope = ReturnType<typeof scopeOf>;
 

@@ -4,6 +4,7 @@ import { namedExits } from '../../projections/desired/relevant.ts';
 import { sha256 } from '../../projections/digest.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
+import { mappingsOf } from '../../projections/sites/mappings.ts';
 import type { Desired, Observed } from '../desired-state/contract.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { Masquerade, TproxyEngine } from '../engines/tproxy/contract.ts';
@@ -12,6 +13,7 @@ import type { Kernel } from '../kernel/contract.ts';
 import type { Reconcilers } from '../reconcilers/contract.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { createIptunReconciler } from '../reconcilers/iptun.ts';
+import { createMappedRoutingReconciler } from '../reconcilers/mapped-routing.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
 import { passable, together } from '../reconcilers/pass.ts';
 import { createReconcilers, type ReconcilersDeps } from '../reconcilers/runner.ts';
@@ -80,6 +82,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
   const pathsOf = deps.enginePaths.to;
   const ownServices = () =>
     views.services.list().filter((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin));
+  const mappings = () => mappingsOf(views.sites().get(views.peers.get(log.origin)?.site_id));
   const awaitFirewall = () => Promise.race([reconcilers.applied('firewall'), pause(FIREWALL_WAIT_MS)]);
   const tproxy = createTproxyReconciler({
     hub: desired.hub,
@@ -124,7 +127,10 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       reconcilers: [
         {
           passable: together(
-            passable(deps.uplinks.reconciler),
+            together(
+              passable(createMappedRoutingReconciler({ kernel, desired: mappings })),
+              passable(deps.uplinks.reconciler),
+            ),
             passable(
               createNetworkReconciler(
                 { parentInterface: settings.parentInterface },
@@ -208,14 +214,15 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
       ],
     },
   );
-  let inputs = deps.uplinks.inputs();
+  const inputsNow = () => [deps.uplinks.inputs(), JSON.stringify(mappings())];
+  let inputs = inputsNow();
   // Not for every change of a peer: a pass lists all interfaces.
   function followPeers(): void {
     const before = inputs;
-    inputs = deps.uplinks.inputs();
-    if (inputs !== before) void reconcilers.applied('network');
+    inputs = inputsNow();
+    if (inputs.some((one, at) => one !== before[at])) void reconcilers.applied('network');
   }
-  projections.bus.on('changed', (name) => name === 'peers' && followPeers());
+  projections.bus.on('changed', (name) => (name === 'peers' || name === 'firewall') && followPeers());
   deps.addresses.onChanged(followPeers);
   deps.uplinks.onInputs(followPeers);
   return reconcilers;

@@ -6,6 +6,7 @@ import { memoLast } from '../../projections/desired/memo.ts';
 import { exitsOf } from '../../projections/desired/relevant.ts';
 import { clientNetworks, segmentsOf, siteSegments } from '../../projections/desired/segments.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
+import { hiddenNetworks } from '../../projections/sites/mappings.ts';
 import type { PeerView, ServiceView, Views } from '../../projections/views.ts';
 import type { KeptSourceFault } from '../health/facts.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
@@ -52,7 +53,9 @@ export function keptSourceFaults({
     conflicts ??= conflictsAt(views, local, views.peers.list(), views.services.list());
     const conflict = conflicts.find((one) => one.entry === entry.id);
     if (conflict !== undefined) return { kind: 'conflict', text: conflictText(views, conflict) };
-    own ??= networks();
+    // The site has mapped these LANs because other sites have the same addresses.
+    const hidden = hiddenNetworks(views.sites().get(views.peers.get(local)?.site_id));
+    own ??= networks().filter(({ cidr }) => !hidden.some((real) => isWithin(cidr, real)));
     return lanClash(entry, own) ?? (kernelFacts?.lacksLabels ? { kind: 'no_labels' } : null);
   };
 }

@@ -1,12 +1,14 @@
 /** Compares the sites with this host's LANs, and with the clients that an exit has refused. Pure. */
 
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
-import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
+import { hostCidr, isWide, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { freePrefix } from '../../projections/sites/free-prefix.ts';
 import { isHub } from '../../projections/sites/layout.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
+import { hiddenAt, hiddenNetworks, mappingsOf, unaddressed } from '../../projections/sites/mappings.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
-import type { Views } from '../../projections/views.ts';
+import type { SiteView, Views } from '../../projections/views.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 import type { ServiceClient } from '../measurements/contract.ts';
 import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
@@ -50,7 +52,7 @@ function undeclaredNetworks(
 ): readonly UndeclaredNetwork[] {
   const siteOf = (peer: PeerId) => views.sites().get(views.peers.get(peer)?.site_id);
   const own = siteOf(host.id);
-  const served = [...owned, ...(host.masqueraded ?? [])];
+  const served = [...owned, ...hiddenNetworks(own), ...(host.masqueraded ?? [])];
   const isFree = (cidr: string) => isCidr(cidr) && !served.some((one) => overlaps(one, cidr));
   const roles = new Map(host.interfaces?.map(({ name, role }) => [name, role]));
   const lans = host.networks.filter(
@@ -82,6 +84,41 @@ function undeclaredNetworks(
   return [...new Map(all.map((one) => [`${one.site.id} ${one.cidr}`, one])).values()];
 }
 
+/**
+ * Between a hub and a branch, because those must reach each other. Shops with one subnet seldom do.
+ * A hub's summary is left out: it says nothing about the addresses that the hub's hosts have.
+ */
+function sameSubnets(
+  views: Views,
+  host: Host,
+  concerns: (site: SiteView) => boolean,
+): SiteFacts['sameSubnets'] {
+  const { all, layout, get } = views.sites();
+  const hub = get(layout?.hub_id);
+  if (hub === undefined) return [];
+  const pairs = all.flatMap((site) =>
+    site !== hub && concerns(site) ? [[site, hub] as const, [hub, site] as const] : [],
+  );
+  const found = pairs.flatMap(([site, far]) =>
+    unaddressed(site, { ...far, networks: far.networks.filter((cidr) => !isWide(cidr)) }).map((cidr) => ({
+      site,
+      far,
+      cidr,
+    })),
+  );
+  const used = () => [
+    ...all.flatMap((one) => [...one.networks, ...mappingsOf(one).map(({ real }) => real)]),
+    ...host.networks.map(({ cidr }) => cidr),
+  ];
+  return [...Map.groupBy(found, ({ far, cidr }) => `${far.id} ${cidr}`).values()]
+    .slice(0, MAX_OVERLAPS)
+    .flatMap(([one]) =>
+      one
+        ? { site: one.site.name, far: one.far.name, cidr: one.cidr, free: freePrefix(one.cidr, used()) }
+        : [],
+    );
+}
+
 /** A branch reports only the problems of its own site. */
 export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const { all, layout, blocked, nameOf } = views.sites();
@@ -92,6 +129,7 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
     isFull || gateways.includes(host.id);
   const isStandby =
     own?.gateways.some((id) => id !== host.id && views.peers.get(id)?.is_active_gateway) === true;
+  const isHidden = hiddenAt(own);
   return {
     own: own && { name: own.name, isStandby },
     sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
@@ -119,11 +157,12 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
       .flatMap(({ name, networks }) =>
         networks.flatMap((cidr) => {
           const lan = host.networks.find((one) => isWithin(cidr, one.cidr));
-          return lan && !host.taken?.includes(lan.cidr)
+          return lan && !isHidden(cidr) && !host.taken?.includes(lan.cidr)
             ? { site: name, cidr, device: lan.interface, local: lan.cidr }
             : [];
         }),
       ),
+    sameSubnets: sameSubnets(views, host, concerns),
     overlaps: overlapsAmong(owned)
       .filter(({ outer, inner }) => concerns(outer.owner) || concerns(inner.owner))
       .sort((a, b) => Number(b.outer.cidr === b.inner.cidr) - Number(a.outer.cidr === a.inner.cidr))

@@ -49,6 +49,9 @@ function refuseTaking(claim: OwnedNetwork, rival: OwnedNetwork, covers: Covers):
   throw refusal(
     `cannot give ${claim.cidr} to ${claim.owner.name}: it ${isEqual ? 'belongs to' : `overlaps ${rival.cidr} of`} ${name}, and a network can have only one site. ` +
       'Nothing was changed. Choose networks that do not overlap.' +
+      (claim.owner.isSite && covers !== null
+        ? ` If both sites have these addresses, give it an unused prefix, as in ${claim.cidr}=PREFIX.`
+        : '') +
       (isEqual && isSite && claim.owner.isSite && covers !== null
         ? ` If the network has moved, run 'arctic sites update ${shellWord(claim.owner.name)} --take-networks ${claim.cidr}'.`
         : '') +

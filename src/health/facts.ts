@@ -707,6 +707,10 @@ export interface SiteFacts {
   }[];
   /** Networks of other sites that lie in a network of this gateway, such as its modem's. */
   readonly clashes: readonly Record<'site' | 'cidr' | 'device' | 'local', string>[];
+  /** `site` has mapped `cidr`, and so cannot address that network of `far`. `free` could be its second prefix. */
+  readonly sameSubnets: readonly (Record<'site' | 'far' | 'cidr', string> & {
+    readonly free: string | undefined;
+  })[];
   readonly undeclared: readonly UndeclaredNetwork[];
   /** The networks that have left a site. */
   readonly blocked: readonly { readonly cidr: string; readonly site: string }[];

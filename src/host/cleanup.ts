@@ -11,6 +11,7 @@ import { createKernel } from '../kernel/kernel.ts';
 import type { SysctlMemory } from '../reconcilers/contract.ts';
 import { createFirewallReconciler } from '../reconcilers/firewall.ts';
 import { removeTunnels } from '../reconcilers/iptun.ts';
+import { createMappedRoutingReconciler } from '../reconcilers/mapped-routing.ts';
 import { createNetworkReconciler } from '../reconcilers/network.ts';
 import { createUplinksReconciler } from '../reconcilers/uplinks.ts';
 import { GUARD_TABLE } from '../rules/guard/table.ts';
@@ -143,6 +144,7 @@ export function cleanUpKernel({ dataDir, configDir }: Directories): Promise<read
       ),
       createNetworkReconciler({ parentInterface: undefined }, { kernel, desired: NOTHING }),
       uplinksOf(kernel),
+      createMappedRoutingReconciler({ kernel, desired: () => [] }),
     ];
     await kernel.nft.deleteTable(LINES_TABLE.family, LINES_TABLE.name);
     await removeTunnels({ kernel, memory });

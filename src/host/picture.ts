@@ -4,6 +4,7 @@ import type { Hop } from '../../projections/desired/contract.ts';
 import { type HostInterface, hasNeighbors, rolesOf } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
+import { hiddenNetworks } from '../../projections/sites/mappings.ts';
 import type { Views } from '../../projections/views.ts';
 import { networkOf } from '../kernel/rt/cidr.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
@@ -23,7 +24,7 @@ export interface HostPicture {
 export function pictureOf(
   snapshot: HostSnapshot,
   { toPeers, defaults }: NextHops,
-  views: Pick<Views, 'peers' | 'services'>,
+  views: Pick<Views, 'peers' | 'services' | 'sites'>,
   local: PeerId,
 ): HostPicture {
   const self = views.peers.get(local);
@@ -41,7 +42,7 @@ export function pictureOf(
     declared,
     toPeers: namesOf(hopsTo(peers)),
     inUse: namesOf(used),
-    site: self?.client_networks ?? [],
+    site: [...(self?.client_networks ?? []), ...hiddenNetworks(views.sites().get(self?.site_id))],
   });
   const outer = new Set(interfaces.flatMap(({ name, leadsOut }) => (leadsOut ? name : [])));
 

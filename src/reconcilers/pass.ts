@@ -78,7 +78,7 @@ export const together = (first: Passable, second: Passable): Passable => ({
       part.differences.length > 0 && unmet.push(...(await part.apply()));
     return {
       differences: [...before.differences, ...after.differences],
-      inputs: after.inputs ?? before.inputs,
+      inputs: (after.inputs ?? before.inputs) && [before.inputs, after.inputs].join(),
       problems: [...before.problems, ...after.problems],
       apply: () =>
         applyOf(before)()

@@ -11,8 +11,10 @@ const FIRST = -(2 ** 31);
 const BEFORE_STATE = -402;
 /** Before NF_IP_PRI_CONNTRACK_DEFRAG, which would join the fragments of twins. */
 const BEFORE_REASSEMBLY = -401;
+/** One step behind it: all fragments of a datagram must get the same addresses. */
+const BEHIND_REASSEMBLY = -399;
 /** Before the rules with which other programs choose a conntrack zone or none. */
-const BEFORE_RAW = -399;
+const BEFORE_RAW = -397;
 /** NF_IP_PRI_RAW: before other tables change the mark or the source address. */
 const BEFORE_MANGLE = -300;
 /** One step behind NF_IP_PRI_CONNTRACK. A packet still has the mark of its socket there. */
@@ -57,6 +59,7 @@ const HOOKS = {
     ['capture', 'out_of_bridge', FIRST, 'gives a captured packet to the relay again when it leaves a bridge'],
     ['guard', 'arriving', BEFORE_STATE, "drops a packet with another site's source that came out of no tunnel"],
     ['tunnel', 'before_conntrack', BEFORE_REASSEMBLY, 'gives twins their conntrack zones'],
+    ['guard', 'map_in', BEHIND_REASSEMBLY, "gives a mapped network's packet for Arctic its seen source"],
     ['capture', 'answers', BEFORE_RAW, "drops a server's late answer to a captured SYN"],
     ['tunnel', 'received', BEFORE_RAW, 'tracks an answer as its question was tracked'],
     ['guard', 'tracked', BEHIND_CONNTRACK, 'drops a direct packet of a flow that must stay encrypted'],
@@ -83,6 +86,7 @@ const HOOKS = {
     ['guard', 'forward', BEFORE_GUARD + 1, 'refuses a packet that no engine has claimed'],
   ],
   output: [
+    ['guard', 'map_dial', BEHIND_REASSEMBLY, "drops a dial whose client has an address of this site's real network"],
     ['tunnel', 'sent', BEFORE_RAW, 'tracks an answer as its question was tracked'],
     ['guard', 'sent', BEHIND_CONNTRACK, 'notes the dials and the ends that the relay speaks for'],
     ['capture', 'early_answers', PRIORITY - 3, 'stands in for tcp_fwmark_accept', 'route'],
@@ -99,9 +103,11 @@ const HOOKS = {
   postrouting: [
     ['guard', 'postrouting', BEFORE_MANGLE, 'drops a packet that would leave unencrypted: the guarantee'],
     ['capture', 'leaving', BEFORE_SOURCE_NAT, 'counts the packets that pass unencrypted'],
+    ['guard', 'unmap', BEFORE_SOURCE_NAT, 'gives a packet that bypasses Arctic its real source again'],
     ['tunnel', 'postrouting', BEFORE_SOURCE_NAT, 'masquerades a new flow, or keeps its source', 'nat'],
     ['guard', 'behind_nat', BEHIND_FILTERS, 'notes the addresses that servers have seen'],
     ['tunnel', 'leaving', BEHIND_FILTERS, 'withholds misrouted answers and forged sources, strikes out probes, and expects answers'],
+    ['guard', 'map_out', BEFORE_GUARD + 1, 'gives a packet for a mapped network its real destination'],
   ],
 } as const satisfies Partial<Record<NftBaseChain['hook'], readonly Row[]>>;
 

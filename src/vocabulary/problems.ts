@@ -324,7 +324,7 @@ const OF_CONDITIONS = {
   'host-firewall-blocks-internet': { ...hiddenBy('host-no-privilege'), concerns: 'internet' },
   // biome-ignore format: a list of codes
   ...alike(hiddenBy('left-cluster'), [
-    'site-incomplete', 'site-networks-overlap', 'access-rule-cancelled', 'access-flows-not-ended', 'own-history-forked',
+    'site-incomplete', 'site-networks-overlap', 'site-same-subnet', 'access-rule-cancelled', 'access-flows-not-ended', 'own-history-forked',
     'removal-disputed', 'removal-not-received', 'former-member-changes-ignored', 'removal-not-final',
     'events-refused', 'log-share-low', 'service-any-source', 'one-full-member', 'no-backup',
     'peer-ignores-invitations', 'peer-ignores-locks', 'peer-ignores-roles', 'peer-ignores-access-rules',

@@ -19,7 +19,7 @@ const RELEASED = {
     kind: 'networks',
     required: true,
     placeholder: 'CIDR,...',
-    help: "All networks of the site, including those behind its other routers; '' for a hub without a LAN.",
+    help: "All networks of the site, including those behind its other routers. REAL=SEEN shows one under another prefix; '' for a hub without a LAN.",
   },
 } as const satisfies Record<string, Description>;
 
@@ -32,6 +32,14 @@ const ADDED = {
     title: 'Local Networks',
     help: "Networks at the site that are not connected on purpose, such as a guest network; '' for none.",
     added: { event: 'site.local_networks_set' },
+  },
+  mapped_networks: {
+    kind: 'list',
+    default: [],
+    placeholder: 'REAL=SEEN,...',
+    title: 'Mapped Networks',
+    help: "The real networks behind those that the other sites see. A network given as REAL=SEEN is added here; '' for none.",
+    since: '2.0.0',
   },
   internet_through: {
     kind: 'choice',

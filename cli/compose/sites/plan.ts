@@ -148,9 +148,18 @@ export function planSites(
           ...site.gateways,
           ...(site.keepsGateways ? serving.filter((one) => !stated.has(one)) : []),
         ];
+        // The file's networks say whether they are mapped.
+        const unmapped = matched.get(site)?.mapped_networks && { mapped_networks: [] };
         const kept =
           groups && membersAt({ networks: site.networks, groups }).map(({ name, cidr }) => `${name}=${cidr}`);
-        return { ...(kept && { groups: kept }), ...(counts_as && { counts_as }), ...site, gateways, id };
+        return {
+          ...(kept && { groups: kept }),
+          ...(counts_as && { counts_as }),
+          ...unmapped,
+          ...site,
+          gateways,
+          id,
+        };
       }),
       ...staying.map(({ standby_hub: _, links: __, ...site }) =>
         hasHub ? { ...site, hub: false, branches_reach: null } : site,

@@ -146,6 +146,7 @@ function checkValues(parsed: ParsedSite, empty: SiteSpec, views: Views, refuse: 
       placed &&
       attempt(placed.at, refuse, () => valuesAfter(views, site, { [field]: placed.value }, site.hub));
     if (values && field !== 'gateways') site = { ...site, [field]: values[field] };
+    if (values?.mapped_networks?.length) site = { ...site, mapped_networks: values.mapped_networks };
   }
   return site;
 }

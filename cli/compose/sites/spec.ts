@@ -37,14 +37,17 @@ export function layoutOf(sites: readonly Place[]): SiteLayout | undefined {
 
 /** Names stand for the ids of sites and peers. */
 export function viewOf(sites: readonly SiteSpec[]): SitesView {
-  const all = sites.map(({ name, shared_address, gateways, networks, internet_through }) => ({
-    ...(internet_through && { internet_through }),
-    id: name as SiteId,
-    name,
-    shared_address,
-    gateways: gateways as readonly PeerId[],
-    networks: networks as readonly Cidr[],
-  }));
+  const all = sites.map(
+    ({ name, shared_address, gateways, networks, internet_through, mapped_networks }) => ({
+      ...(mapped_networks?.length && { mapped_networks }),
+      ...(internet_through && { internet_through }),
+      id: name as SiteId,
+      name,
+      shared_address,
+      gateways: gateways as readonly PeerId[],
+      networks: networks as readonly Cidr[],
+    }),
+  );
   const byName = new Map(all.map((site) => [site.name as string | undefined, site]));
   return {
     all,

@@ -10,8 +10,9 @@ import { ArcticError } from '../../vocabulary/errors.ts';
 import { splitAddress } from '../../vocabulary/net/address.ts';
 import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import type { ApiContext, App } from '../context.ts';
+import { wayBackCheckAt } from '../mapped-way-back.ts';
 import { ServiceParams } from '../schemas/services.ts';
-import { checkWayBack, type Server } from '../way-back.ts';
+import type { checkWayBack, Server } from '../way-back.ts';
 
 /** A service may have 50,000 routes, and a few servers are enough. */
 const MAX_ROUTES = 1_000;
@@ -31,7 +32,8 @@ export function wayBackEndpoints(
     answers: async (server, source) => !isLost(server) && host.answers(server, source),
   };
 
-  const sharedAddress = () => views.sites().get(views.peers.get(identity.peerId)?.site_id)?.shared_address;
+  const ownSite = () => views.sites().get(views.peers.get(identity.peerId)?.site_id);
+  const sharedAddress = () => ownSite()?.shared_address;
 
   function suspectOf(id: ServiceId): Server | undefined {
     const [address, port] = traffic.stats().services[id]?.timeouts?.destination.split(' port ') ?? [];
@@ -58,10 +60,11 @@ export function wayBackEndpoints(
     // A peer whose uplink is in this host's LAN is no server, and replies to its own clients directly.
     const peers = views.peers.list().map(({ address }) => splitAddress(address).host);
     const neighbours = async () => (await wayBack.neighbours()).filter((one) => !peers.includes(one));
-    if (shared == null) return checkWayBack({ ...wayBack, neighbours }, order);
+    const checkHere = wayBackCheckAt(ownSite(), views.sites().all);
+    if (shared == null) return checkHere({ ...wayBack, neighbours }, order);
     // Servers reply to the gateway that holds the shared address. Its neighbors include the other gateway, which is no server.
     if (!views.peers.get(identity.peerId)?.is_active_gateway) return [];
-    const checks = await checkWayBack({ ...wayBack, neighbours: async () => [] }, order);
+    const checks = await checkHere({ ...wayBack, neighbours: async () => [] }, order);
     return checks.map((one) =>
       one.server.includes(':') === shared.includes(':') ? { ...one, via: one.via && shared } : one,
     );

@@ -14,6 +14,14 @@ export const SiteName = Type.With(NameField, {
   examples: ['paris'],
 });
 const Networks = Type.Array(CidrText, { maxItems: 1_000, description: 'The networks of the site.' });
+const GivenNetworks = Type.Array(
+  Type.String({ minLength: 1, maxLength: 200, examples: ['192.168.100.0/24'] }),
+  {
+    maxItems: 1_000,
+    description:
+      'The networks of the site. The other sites see `REAL=SEEN` under the second of these prefixes.',
+  },
+);
 const SharedAddress = Nullable(Type.String({ maxLength: 64, examples: ['192.168.100.1'] }), {
   description:
     'The address that keepalived moves between two gateways. Traffic follows the gateway that holds it.',
@@ -126,7 +134,7 @@ export const Sites = Type.Object(
 export const SiteParams = Type.Object({ id: SiteIdField }, strict);
 export const JoinSiteBody = Type.Object(
   {
-    networks: Type.Optional(Networks),
+    networks: Type.Optional(GivenNetworks),
     shared_address: Type.Optional(SharedAddress),
     local_networks: Added.local_networks,
   },

@@ -15,6 +15,7 @@ import { requirePeer } from '../peers.ts';
 import type { Transaction } from '../staged-views.ts';
 import { takenNetworks, unusedGrant } from './grant.ts';
 import { invalid, requireSite } from './lookup.ts';
+import { withSeenPrefixes } from './mappings.ts';
 import type { SiteSettings } from './settings.ts';
 import { createSite, updateSite } from './sites.ts';
 
@@ -45,19 +46,20 @@ export function* joinSite(
   }
 
   const granted = peer.client_networks ?? [];
-  const networks = requireSiteNetworks(settings.networks ?? granted, '/networks');
+  const given = settings.networks ?? granted;
+  const networks = requireSiteNetworks(withSeenPrefixes({ networks: given }).networks, '/networks');
   const names = new Set([ALL_SITES, ...views.sites().all.map(({ name }) => shapeOf(name))]);
   const name = freeName(peer.name, (one) => isId(one) || names.has(shapeOf(one)));
   const taken = takenNetworks(views, context, hubRoutes, id);
-  const words = grantWords(taken, networks);
-  const command = `arctic sites create ${shellWord(name)} --gateways ${shellWord(peer.name)} --networks ${words ?? networks.join()}`;
+  const words = grantWords(taken, given);
+  const command = `arctic sites create ${shellWord(name)} --gateways ${shellWord(peer.name)} --networks ${words ?? given.join()}`;
   const refuse = (why: string) => limitedRefusal(views, id, why, command);
   const refuseClaim = (fault: string) =>
     invalid(
       '/networks',
       `cannot create site ${name}: ${fault} Nothing was changed. ` +
         (words === undefined
-          ? 'Leave that network out, or renumber it.'
+          ? 'Leave that network out, or give it an unused prefix with --networks REAL=SEEN.'
           : `If the networks are right, run '${command}' on a full member.`),
     );
   if (peer.role === 'limited' && grant === undefined)
@@ -76,7 +78,7 @@ export function* joinSite(
   const { local_networks = [], shared_address } = settings;
   return yield* createSite(
     transaction,
-    { name, gateway_ids: [id], networks, local_networks, shared_address },
+    { name, gateway_ids: [id], networks: given, local_networks, shared_address },
     context,
   );
 }

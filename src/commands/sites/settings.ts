@@ -3,6 +3,7 @@
 import { isId } from '../../../events/text/describe.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
+import { realPart } from '../../vocabulary/net/mapping.ts';
 import { overlaps } from '../../vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../vocabulary/net/uplinks.ts';
 import {
@@ -15,6 +16,7 @@ import { ALL_SITES } from '../../vocabulary/sites.ts';
 import { requireClientNetworks, requireSiteNetworks } from '../client-networks.ts';
 import { groupsAfter } from './groups.ts';
 import { findSite, invalid } from './lookup.ts';
+import { mappingsAfter, withSeenPrefixes } from './mappings.ts';
 
 /** An omitted setting keeps its value. */
 export interface SiteSettings extends AddedSiteSettings {
@@ -99,9 +101,10 @@ function localNetworksAfter(site: Values, networks: readonly string[], change: S
 export function valuesAfter(
   views: Views,
   site: Values,
-  change: SiteSettings & ListEdits,
+  given: SiteSettings & ListEdits,
   mayBeHub: boolean,
 ): Values {
+  const change = withSeenPrefixes(given);
   const { name = site.name, shared_address = site.shared_address } = change;
   const named = listAfter(site, 'networks', change);
   const pointer = change.networks ? '/networks' : change.add_networks ? '/add_networks' : '/remove_networks';
@@ -109,6 +112,7 @@ export function valuesAfter(
     named && !(mayBeHub && named.length === 0)
       ? requireSiteNetworks(named, pointer)
       : (named ?? site.networks);
+  const mapped_networks = mappingsAfter(site, networks, given);
   const added = ADDED_SITE_SETTINGS.map(({ field, kind }) => [
     field,
     (kind === 'networks' ? listAfter(site, field as ListField, change) : change[field]) ?? site[field],
@@ -118,7 +122,8 @@ export function valuesAfter(
     name: name === site.name ? name : requireFreeName(views, name),
     shared_address: shared_address === null ? null : requireSharedAddress(shared_address),
     networks,
-    local_networks: localNetworksAfter(site, networks, change),
+    mapped_networks,
+    local_networks: localNetworksAfter(site, [...networks, ...mapped_networks.map(realPart)], change),
     groups: groupsAfter(views, site.groups, networks, change),
   };
 }

@@ -2,10 +2,12 @@
 
 import type { EventData } from '../../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
+import { spelledNetworks } from '../../../projections/sites/mappings.ts';
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
+import { seenPart } from '../../vocabulary/net/mapping.ts';
 import { ADDED_SITE_SETTINGS, type ListEdits } from '../../vocabulary/site-settings.ts';
 import { namesSites } from '../../vocabulary/sites.ts';
 import { shellWord } from '../../vocabulary/text/shell-word.ts';
@@ -79,10 +81,14 @@ export function* updateSite(
   requireChangeable(views, context);
   const site = requireSite(views, named);
   const taken = requireClientNetworks(settings.take_networks ?? [], '/take_networks');
+  const moved = views
+    .sites()
+    .all.flatMap((one) => (taken.length > 0 ? spelledNetworks(one) : []))
+    .filter((item) => taken.includes(seenPart(item)));
   for (const cidr of taken) yield* giveUp(transaction, cidr, site, context);
   const change = {
     ...settings,
-    ...(taken.length > 0 && { add_networks: [...taken, ...(settings.add_networks ?? [])] }),
+    ...(taken.length > 0 && { add_networks: [...moved, ...(settings.add_networks ?? [])] }),
   };
   const mayBeHub = (views.sites().layout?.hub_id ?? site.id) === site.id;
   const { networks, ...values } = valuesAfter(views, site, change, mayBeHub);

@@ -219,6 +219,24 @@ export const SITE_CONDITIONS: readonly Condition[] = [
       })),
   },
   {
+    code: 'site-same-subnet',
+    severity: 'warning',
+    area: 'services',
+    summary: 'A branch and the hub have the same subnet, and only one of them has given it another prefix.',
+    symptoms: ['Traffic is not being routed'],
+    detect: ({ siteFacts }) =>
+      siteFacts?.sameSubnets.map(({ site, far, cidr, free = 'PREFIX' }) => ({
+        subject: `${cidr} of ${far}`,
+        text: `site ${site} and the network ${cidr} of ${far} cannot reach each other, because the hosts of ${site} have the same addresses.`,
+        steps: [
+          asFullMember(
+            `Give that network a second prefix, which only sites like ${site} use.`,
+            `arctic sites update ${shellWord(far)} --add-networks ${cidr}=${free}`,
+          ),
+        ],
+      })),
+  },
+  {
     code: 'site-incomplete',
     severity: 'warning',
     area: 'services',

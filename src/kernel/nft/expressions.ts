@@ -65,16 +65,32 @@ export function loadPayload(
   return expression('payload', { dreg: register(slot), base: PAYLOAD_BASES[base], offset, len: length });
 }
 
-/** Writes 4 bytes into the acknowledgement number of TCP, and corrects the checksum. */
-export const storeTcpAck = (): NftExpression =>
-  expression('payload', {
-    sreg: register(0),
-    base: PAYLOAD_BASES.transport,
-    offset: 8,
-    len: 4,
-    checksumType: 1,
-    checksumOffset: 16,
+const NFT_PAYLOAD_CSUM_INET = 1;
+const NFT_PAYLOAD_L4CSUM_PSEUDOHDR = 1;
+
+/** Writes a register into the packet. It corrects the checksum at `offset` from the same base, and that of TCP, UDP or ICMPv6. */
+export function storePayload(
+  base: keyof typeof PAYLOAD_BASES,
+  offset: number,
+  length: number,
+  checksum: { readonly offset?: number; readonly isInPseudoHeader?: true } = {},
+  slot = 0,
+): NftExpression {
+  return expression('payload', {
+    sreg: register(slot),
+    base: PAYLOAD_BASES[base],
+    offset,
+    len: length,
+    ...(checksum.offset !== undefined && {
+      checksumType: NFT_PAYLOAD_CSUM_INET,
+      checksumOffset: checksum.offset,
+    }),
+    ...(checksum.isInPseudoHeader && { checksumFlags: NFT_PAYLOAD_L4CSUM_PSEUDOHDR }),
   });
+}
+
+/** Writes 4 bytes into the acknowledgement number of TCP, and corrects the checksum. */
+export const storeTcpAck = (): NftExpression => storePayload('transport', 8, 4, { offset: 16 });
 
 /** 2 bytes. A rule ends here for a packet of IPv6 that is no fragment. */
 export function loadFragmentOffset(family: 'ipv4' | 'ipv6'): NftExpression[] {

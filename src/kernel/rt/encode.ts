@@ -17,6 +17,17 @@ const RT_TABLE_UNSPEC = 0;
 const RTNH_F_ONLINK = 4;
 const IPPROTO_TCP = 6;
 
+const RTAX_LOCK = 1;
+const RTAX_MTU = 2;
+
+/** The `metrics` of a route with `mtu lock 0`: it keeps the MTU of its device, and learns no other. */
+export const MTU_LOCK = ((attribute) => {
+  writeHost16(attribute, attribute.length, 0);
+  writeHost16(attribute, RTAX_LOCK, 2);
+  writeHost32(attribute, 1 << RTAX_MTU, 4);
+  return attribute.toString('hex');
+})(Buffer.alloc(8));
+
 /** struct ifinfomsg: family u8, pad u8, type u16, index s32, flags u32, change u32. */
 export function linkHeader(index = 0, flags = 0, change = 0): Buffer {
   const header = Buffer.alloc(16);

@@ -442,7 +442,7 @@ export const SECOND_LOOK: SecondLook = {
     input: [],
     output: [taken],
   },
-  [TABLES.guard]: { postrouting: [] },
+  [TABLES.guard]: { postrouting: [], map_in: [], map_out: [] },
 };
 
 const ARRIVED_RULE: NftRule = {

@@ -123,6 +123,7 @@ import {
   renewOwnAddress,
   sentToLostAddress,
 } from './lost-addresses.ts';
+import { compileMapping } from './mapping.ts';
 import { compileProtection } from './protected-networks.ts';
 import { type GuardShortcuts, guardShortcuts } from './shortcuts.ts';
 import { compileStrayForwarding, type OwnForwarding } from './stray-forwarding.ts';
@@ -419,7 +420,7 @@ const verdictChains = (
 export const LASTING_SETS = [...LASTING_CLIENT_SETS, ...lostAddressSets.map(({ name }) => name)];
 
 /**
- * Undefined if no service of this host has `reject`, no network is protected, and no access rule denies anything.
+ * Undefined if no service of this host has `reject`, no network is protected or mapped, and no access rule denies anything.
  * `hasLabels`: the kernel has conntrack labels.
  * `recordsIpv6`: this exit delivers IPv6, or still holds back the answers to such clients (reconcilers/firewall/ipv6-records.ts).
  * `shownAddresses`: those in hex with which the exits see this host's own programs.
@@ -438,14 +439,19 @@ export function guardTemplate(
   const isExit = desired.guarded_exit === true;
   const interfaces = services.filter((service) => service.interface_name !== null);
   const access = desired.access && compileAccess(desired, desired.access, shownAddresses);
-  const sharedSets = [...(access?.sets ?? []), interfacesMap(interfaces, ({ mark }) => mark)];
+  const mapping = compileMapping(desired);
+  const sharedSets = [
+    ...(access?.sets ?? []),
+    ...mapping.sets,
+    interfacesMap(interfaces, ({ mark }) => mark),
+  ];
   if (refused.length === 0 && !isExit && !desired.protection) {
     const hooks = (['prerouting', 'forward', 'output'] as const).flatMap((hook) => {
       const rules = access?.checks[hook] ?? [];
       return rules.length > 0 ? { ...hooked('guard', hook), rules } : [];
     });
-    const chains = access && [...access.chains, ...hooks];
-    return chains && finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels);
+    const chains = [...(access?.chains ?? []), ...hooks, ...mapping.chains];
+    return chains.length > 0 ? finish({ ...GUARD_TABLE, sets: sharedSets, chains }, hasLabels) : undefined;
   }
   const shape = {
     hasInterfaces: interfaces.length > 0,
@@ -522,6 +528,7 @@ export function guardTemplate(
         hasIpv6,
       ),
       ...(access?.chains ?? []),
+      ...mapping.chains,
       ...protection.chains,
       strays.chain,
     ],

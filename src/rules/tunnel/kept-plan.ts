@@ -1,6 +1,6 @@
 /** Finds the tunnels and routes of the services with `keep_source`, for the rules of kept-sources.ts. Pure. */
 
-import type { RouteClass, RouteTable } from '../../../projections/desired/contract.ts';
+import type { DesiredMapping, RouteClass, RouteTable } from '../../../projections/desired/contract.ts';
 import { findRoute } from '../../../projections/desired/find-route.ts';
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { NarrowedRoutes } from '../../../projections/desired/narrowed-routes.ts';
@@ -52,6 +52,7 @@ function ownOf(
   { peers }: DesiredTunnels['iptun'],
   addresses: readonly Address[],
   masquerades: readonly Masquerade[],
+  mapping: DesiredMapping | undefined,
 ): KeptSources['own'] {
   const keeping = entries.filter(({ kept_sources }) => kept_sources);
   const ids = new Set(keeping.map(({ service_id }) => service_id));
@@ -66,6 +67,16 @@ function ownOf(
     networks: [...new Set(networks)],
     masqueraded: masquerades.map(({ cidr }) => cidr as Cidr),
     addresses: Object.fromEntries(sources.map(([family, address]) => [family, hexOfAddress(address)])),
+    ...(mapping && {
+      mapped: mapping.networks.flatMap(({ real: _, ...one }) => {
+        // The host may have its address in another mapped network, as beside a router with VLANs.
+        const others = one.viewers
+          ? []
+          : mapping.networks.flatMap(({ seen, viewers }) => (viewers ? [] : seen));
+        const address = ownSources([one.seen, ...others], addresses)[familyOf(one.seen)];
+        return address === undefined ? [] : { ...one, address: hexOfAddress(address) };
+      }),
+    }),
   };
 }
 
@@ -114,7 +125,7 @@ export function createKeptPlan() {
     const { site, remote: sites } = firewall.guarded_networks ?? {};
     return {
       entries,
-      own: own(tproxy.entries, iptun, addresses, masquerades),
+      own: own(tproxy.entries, iptun, addresses, masquerades, firewall.mapping),
       ...(site && sites && { sites }),
       values,
     };

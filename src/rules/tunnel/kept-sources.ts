@@ -26,11 +26,20 @@ import {
   verdict,
 } from '../../kernel/nft/expressions.ts';
 import type { Cidr, ServiceId } from '../../vocabulary/brand.ts';
+import { familyOf } from '../../vocabulary/net/cidr.ts';
 import { DEVICES, deviceName } from '../shared/devices.ts';
 import { FORMS } from '../shared/flow-keys.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import { accept, devicesSet, isOriginal, marksSet, notAnError, sentByThisHost } from '../shared/packets.ts';
-import { type ClassHead, describeClass, FAMILIES, ifRouted, lookupsOf, peekClass } from '../shared/select.ts';
+import {
+  type ClassHead,
+  describeClass,
+  FAMILIES,
+  ifRouted,
+  lookupsOf,
+  matchDestination,
+  peekClass,
+} from '../shared/select.ts';
 import { LABEL, MARK } from '../state.ts';
 import { refuseSource, withhold } from './drop-probes.ts';
 import { noteExpected } from './way-back.ts';
@@ -60,6 +69,12 @@ export interface KeptSources<Class = ClassHead> {
     readonly masqueraded: readonly Cidr[];
     /** This host's address in the networks that it may show, in hex. */
     readonly addresses: Partial<Record<IpFamily, string>>;
+    /** The seen prefixes of this site, each with an address of this host in hex. Only a second prefix has `viewers`. */
+    readonly mapped?: readonly {
+      readonly seen: Cidr;
+      readonly address: string;
+      readonly viewers?: readonly Cidr[];
+    }[];
   };
   /** On a gateway: the networks of the other sites. */
   readonly sites?: readonly Cidr[];
@@ -131,8 +146,47 @@ function exitChains(
   ];
 }
 
+const showAs = (address: string, family: IpFamily) => [
+  ...matchFamily(family),
+  loadImmediate(address),
+  sourceNat(family),
+];
+
+/** `own`: the viewers of a second prefix see this host in it. `masquerade`: only a reply to a seen address is translated. */
+function mappedSources({ mapped = [] }: KeptSources['own']) {
+  const seconds = mapped.map(({ seen, address, viewers = [] }, at) => {
+    const { sets, lookups } = networkSets(
+      `viewers_${at + 1}`,
+      viewers.flatMap((cidr) => (familyOf(cidr) === familyOf(seen) ? { cidr } : [])),
+    );
+    const rules = lookups('dest').map(({ name, family, match }) => ({
+      comment: `to ${name}, from ${seen}`,
+      expressions: [...match, ...showAs(address, family)],
+    }));
+    return { sets, rules };
+  });
+  return {
+    sets: seconds.flatMap(({ sets }) => sets),
+    own: seconds.flatMap(({ rules }) => rules),
+    masquerade: mapped.flatMap(({ seen, address, viewers }) =>
+      viewers
+        ? []
+        : {
+            comment: `out of a tunnel and on as this host in ${seen}`,
+            expressions: [
+              ...matchInputInterface(DEVICES),
+              ...matchFamily(familyOf(seen)),
+              ...matchDestination(seen, 'packet'),
+              ...showAs(address, familyOf(seen)),
+            ],
+          },
+    ),
+  };
+}
+
 function entryChains(
   { addresses }: KeptSources['own'],
+  toViewers: readonly NftRule[],
   [granted, shown]: readonly [ReturnType<typeof networkSets>, ReturnType<typeof networkSets>],
   classes: readonly ClassHead[],
 ): readonly NftChain[] {
@@ -142,13 +196,14 @@ function entryChains(
       ? []
       : {
           comment: `from a client network, ${family}`,
-          expressions: [...matchFamily(family), loadImmediate(address), sourceNat(family)],
+          expressions: showAs(address, family),
         };
   });
   return [
     {
       name: 'own_source',
       rules: [
+        ...toViewers,
         ...shown.ifSource(back),
         // The exit would not find a route that names the former source.
         ...ifRouted(
@@ -185,6 +240,7 @@ export function compileKeptSources(
     'masqueraded',
     own.masqueraded.map((cidr) => ({ cidr })),
   );
+  const mapped = mappedSources(own);
   const atExit = <T>(...all: readonly T[]) => (entries.length > 0 ? all : []);
   const atEntry = <T>(...all: readonly T[]) => (own.services.length > 0 ? all : []);
   const keeping = entries.flatMap(({ mark, keepsRest }) => (keepsRest ? mark : []));
@@ -201,11 +257,12 @@ export function compileKeptSources(
         marksSet(OWN_SERVICES, captured),
         ...shown.sets,
         ...masqueraded.sets,
+        ...mapped.sets,
       ),
     ],
     chains: [
       ...atExit(...exitChains(entries, granted, otherAnswers)),
-      ...atEntry(...entryChains(own, [granted, shown], classes)),
+      ...atEntry(...entryChains(own, mapped.own, [granted, shown], classes)),
     ],
     /** The networks that each tunnel may show, and those that this host may show. */
     clients: granted,
@@ -236,9 +293,12 @@ export function compileKeptSources(
       })),
     ),
     // The host's own rules may still translate it, as they would on a routed line.
-    beforeMasquerade: atExit<NftRule>(...expectOwnPort, {
-      comment: 'it keeps its source',
-      expressions: [...matchCtLabel(LABEL.kept), accept],
-    }),
+    beforeMasquerade: [
+      ...atExit<NftRule>(...expectOwnPort, {
+        comment: 'it keeps its source',
+        expressions: [...matchCtLabel(LABEL.kept), accept],
+      }),
+      ...mapped.masquerade,
+    ],
   };
 }

@@ -17,13 +17,13 @@ export const within = <T>(what: string, probe: () => Promise<T | undefined | fal
 export async function createSites(
   t: Pick<Test, 'teardown'>,
   lines: Readonly<Record<string, Line>>,
-  options: ClusterOptions = {},
+  { echoes = true, ...options }: ClusterOptions & { readonly echoes?: boolean } = {},
 ) {
   const names = Object.keys(lines);
   const cluster = await createCluster({ ...options, agents: names, lines });
   const { lab } = cluster;
   t.teardown(() => lab.destroy());
-  await Promise.all(names.map((site) => startSourceEcho(lab, lanHostOf(names, site))));
+  if (echoes) await Promise.all(names.map((site) => startSourceEcho(lab, lanHostOf(names, site))));
 
   const memberOf = (site: string) => cluster.member(names.indexOf(site));
   const idOf = (site: string) => memberOf(site).identity.peer_id;

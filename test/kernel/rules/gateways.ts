@@ -99,6 +99,24 @@ function withoutForwardRules(t) {
   return host;
 }
 
+/** The hub has mapped one network, gives another a second prefix, and has a route for the internet. */
+function withMappedNetworks(t) {
+  const host = offices([HERE, `${HERE}=10.201.9.0/24`, '192.168.1.0/24=10.201.1.0/24'], {
+    acme: [`${HERE}=${PARIS}`],
+  })(t);
+  host.change({
+    kind: 'create_service',
+    settings: {
+      name: 'web',
+      source_peer_id: host.hq,
+      target_peer_id: host.admit('cloud'),
+      on_failure: 'reject',
+    },
+    routes: [{ priority: 1, dest_cidr: '203.0.113.0/24' }],
+  });
+  return host;
+}
+
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
@@ -106,6 +124,7 @@ export const GATEWAYS = {
   'first-exit': firstExit,
   offices: offices([HERE], { paris: [PARIS] }),
   'offices-former': withFormerSite,
+  'offices-mapped': withMappedNetworks,
   'offices-skip': withoutForwardRules,
   'offices-hub': offices([HERE, 'fd00::/64'], { paris: [PARIS, 'fd00:1::/64'], rome: [ROME] }),
   'entry-access': withRules(oneWay('entry', 'direct'), [

@@ -50,6 +50,19 @@ t.test('a site keeps the gateway that the file does not name', async (t) => {
   }
 });
 
+t.test('the file says which networks are mapped', async (t) => {
+  const { agent, run, good, write, apply } = await cluster(t);
+  const mapped = '192.168.1.0/24=10.1.0.0/24';
+  const sites = [HQ, { ...SITES[1], networks: [mapped] }];
+  const shop = () => agent.views.sites().all.find(({ name }) => name === 'shop1');
+  await apply({ sites });
+  t.match(shop(), { networks: SHOP.networks, mapped_networks: [mapped] });
+  t.match(await good('compose export'), mapped);
+  t.equal((await run(`compose diff ${write({ sites })}`)).code, 0);
+  await apply({ sites: SITES });
+  t.equal(shop().mapped_networks, undefined);
+});
+
 t.test('a slip is refused at its place', async (t) => {
   const top =
     'version: v1\npeers: [{ name: hq, address: "192.0.2.1:8080" }, { name: paris, address: "192.0.2.2:8080" }]\n';
