@@ -1,4 +1,5 @@
 /** What setup did, as commands and as a compose file. Pure. */
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import type { Answer } from '../answers.ts';
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile, withSites } from '../compose/export.ts';
@@ -72,14 +73,14 @@ export function equivalentCommands(
 /** `site`: as it is after setup. */
 export function siteCommands(
   { kind, branchesReach, sharedAddress }: SitePlan,
-  { name, gateways, networks, local_networks }: Answer<'GET /v1/sites/:id'>,
+  { name, gateways, local_networks, ...made }: Answer<'GET /v1/sites/:id'>,
 ): readonly string[] {
   const shared = sharedAddress ? ` --shared-address ${sharedAddress}` : '';
   const site = `${shellWord(name)} --gateways ${shellWord(gateways.map((one) => one.name).join())}${shared}`;
   const command =
     kind === 'gateway'
       ? `arctic sites update ${site}`
-      : `arctic sites create ${site} --networks ${networks.join()}${local_networks ? ` --local-networks ${local_networks.join()}` : ''}`;
+      : `arctic sites create ${site} --networks ${spelledNetworks(made).join()}${local_networks ? ` --local-networks ${local_networks.join()}` : ''}`;
   return kind === 'hub'
     ? [command, `arctic sites connect --branches-reach ${branchesReach}`]
     : ['# at the head office:', command];

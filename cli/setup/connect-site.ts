@@ -1,5 +1,6 @@
 /** Makes this host the gateway of its site, and finds out whether the site is connected. */
 
+import { hiddenNetworks } from '../../projections/sites/mappings.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
@@ -164,6 +165,7 @@ export async function findSiteOutcome(
       leftOut: lansOf(world, plan).filter(
         (cidr) =>
           !own.local_networks?.includes(cidr) &&
+          !hiddenNetworks(own).some((one) => overlaps(one, cidr)) &&
           !sites.some(({ networks }) => networks.some((one) => overlaps(one, cidr))),
       ),
       local: own.local_networks,

@@ -8,6 +8,7 @@ import {
 } from '../../projections/desired/interface-roles.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { isPrivate, isTransit } from '../../projections/desired/site-networks.ts';
+import { realPart } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import type { Plan } from './answers.ts';
@@ -71,7 +72,7 @@ export function localLansOf(world: World, plan: Plan): readonly string[] {
   if (site?.kind !== 'hub' && site?.kind !== 'branch') return [];
   const terms = site.kind === 'hub' ? {} : termsOf(world, plan.joining);
   const unconnected = rolesIn(world, plan).filter(
-    ({ networks }) => !networks.some((cidr) => site.networks.some((one) => overlaps(one, cidr))),
+    ({ networks }) => !networks.some((cidr) => site.networks.some((one) => overlaps(realPart(one), cidr))),
   );
   return networksWith(unconnected, 'lan', 'shared').filter((cidr) => !networksFault(terms, [cidr]));
 }
@@ -123,6 +124,6 @@ export function leftOutOf(world: World, plan: Plan, placed: readonly string[]) {
     ),
   );
   return [...connected, ...routed].filter(
-    ({ cidr }) => isPrivate(cidr) && !placed.some((one) => isWithin(cidr, one)),
+    ({ cidr }) => isPrivate(cidr) && !placed.some((one) => isWithin(cidr, realPart(one))),
   );
 }

@@ -1,8 +1,11 @@
 /** Where the entry stands in its site, and the step that brings the clients' packets to it. */
+
 import { isIPv6 } from 'node:net';
 import { isBehindNat, isPrivate } from '../../projections/desired/site-networks.ts';
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import type { Site } from '../../src/health/facts.ts';
 import { splitAddress } from '../../src/vocabulary/net/address.ts';
+import { realPart } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import type { Answer } from '../answers.ts';
@@ -119,10 +122,11 @@ export function clientStep(
 
 /** A gateway that its whole site already routes through needs no step. */
 export async function siteStep(
-  { networks, shared_address: sharedAddress }: Answer<'GET /v1/sites/:id'>,
+  site: Answer<'GET /v1/sites/:id'>,
   { destinations, dialed = [] }: Remote,
   given: string | undefined,
 ): Promise<readonly string[]> {
+  const [networks, sharedAddress] = [spelledNetworks(site).map(realPart), site.shared_address];
   if (networks.length === 0) return [];
   const host = await readSite(destinations);
   const lans = host.networks

@@ -4,6 +4,7 @@ import { networksOn } from '../../projections/desired/interface-roles.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
 import type { SiteOffer } from '../../src/identity/welcome.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
+import { isMappingText, realPart, seenPart } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { canonicalIp } from '../../src/vocabulary/net/uplinks.ts';
 import type { BranchReach } from '../../src/vocabulary/sites.ts';
@@ -24,8 +25,9 @@ import {
   rivalOf,
   sizeFault,
   termsOf,
+  withFreePrefixes,
 } from './site-rules.ts';
-import { BRANCH_REACH, briefly } from './summary.ts';
+import { BRANCH_REACH, briefly, networksText } from './summary.ts';
 import { checkedFlag, missing, refuseFlag, type World } from './world.ts';
 
 /** The first of the given flags that ask for a site. */
@@ -178,7 +180,7 @@ function refuseOtherNetworks(
   { name, networks }: Pick<NonNullable<SiteOffer['site']>, 'name' | 'networks'>,
 ): void {
   const given = flaggedNetworks(world, HUB_TERMS);
-  if (given !== undefined && given.toSorted().join() !== networks.toSorted().join())
+  if (given !== undefined && given.map(seenPart).sort().join() !== networks.map(seenPart).sort().join())
     refuseFlag(
       'networks',
       `site ${name} already exists, with ${briefly(networks, networks.length)}. To change it, run at the head office: arctic sites update ${shellWord(name)} --networks ${given.join() || "''"}`,
@@ -243,7 +245,7 @@ function planOneWay(world: World, plan: Plan, { sites }: Terms): SitePlan | unde
 
 /** The clients would reach the other sites from this prefix over the internet, unencrypted. Only the head office can confirm it. */
 const isLeftOutside = (terms: Terms, cidr: string): boolean =>
-  cidr.includes(':') && !isPrivate(cidr) && networkFault(terms, cidr) !== undefined;
+  cidr.includes(':') && !isPrivate(seenPart(cidr)) && networkFault(terms, cidr) !== undefined;
 
 /** For a host with a LAN that is taken or public, or with none that it may name. A script must choose with a flag. */
 async function resolveConflict(
@@ -263,10 +265,13 @@ async function resolveConflict(
     sentences(...faults, isExposed && 'Without it, IPv6 traffic to the other sites is NOT encrypted.') ||
     'Setup found no LAN on this host.';
   const grant = grantText(world, terms, lans);
+  const own = world.interfaces.flatMap((one) => [...networksOn(one), ...(one.routed ?? [])]);
+  // A network that the head office can grant is more likely this site's own, as in a summary.
+  const mapped = grant ? undefined : withFreePrefixes(terms, lans, own);
   const remedy =
     grant ??
     (lans.some((cidr) => rivalOf(terms, cidr)) &&
-      "To connect that LAN in both directions, renumber it. If this host belongs to an existing site, invite it with 'arctic peers invite --replace PEER' or '--site SITE'.");
+      "If this host belongs to an existing site, invite it with 'arctic peers invite --replace PEER' or '--site SITE'.");
   const unchanged = unchangedText(world);
   if (asker === undefined)
     throw usageFailure(
@@ -274,6 +279,7 @@ async function resolveConflict(
         `cannot connect this site: ${cause}`,
         unchanged,
         remedy,
+        mapped && `To show this site to the others under a free prefix, add --networks ${mapped.join()}.`,
         free.length > 0
           ? `To connect only the other networks, add --networks ${free.join()}.`
           : 'To name other networks, add --networks.',
@@ -281,6 +287,9 @@ async function resolveConflict(
       ),
     );
   const choices = [
+    ...(mapped
+      ? [{ name: `connect ${networksText(mapped.filter(isMappingText))}`, value: 'mapped', networks: mapped }]
+      : []),
     ...(free.length > 0 ? [{ name: `connect only ${briefly(free)}`, value: 'free', networks: free }] : []),
     ...(oneWay
       ? [
@@ -308,6 +317,7 @@ async function resolveConflict(
   });
   if (choice === 'stop') throw new Failure(EXIT.general, sentences('setup stopped.', unchanged, grant));
   if (choice === 'one-way' && oneWay) return oneWay;
+  if (choice === 'mapped' && mapped) return { kind: 'branch', networks: mapped };
   return {
     kind: 'branch',
     networks: choice === 'free' ? free : await askSiteNetworks(world, asker, terms, free),
@@ -392,7 +402,7 @@ function refuseClosedLan(world: World, plan: Plan, site: SitePlan): void {
   const closed = lanInterfacesOf(world, plan).find(
     ({ name, networks }) =>
       opened?.includes(name) === false &&
-      networks.some((cidr) => site.networks.some((one) => overlaps(one, cidr))),
+      networks.some((cidr) => site.networks.some((one) => overlaps(realPart(one), cidr))),
   );
   if (closed !== undefined)
     refuseFlag(
@@ -446,7 +456,7 @@ export function siteNotes(world: World, plan: Plan): readonly string[] {
   if (plan.site?.kind !== 'branch') return [];
   const [terms, lans] = [termsOf(world, plan.joining), lansOf(world, plan)];
   const leftOut = lans.filter(
-    (cidr) => !rivalOf(terms, cidr) && !plan.site?.networks.some((one) => isWithin(cidr, one)),
+    (cidr) => !rivalOf(terms, cidr) && !plan.site?.networks.some((one) => isWithin(cidr, realPart(one))),
   );
   return [
     ...leftOut

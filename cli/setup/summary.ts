@@ -7,8 +7,10 @@ import { uplinksText } from '../../events/text/uplink-text.ts';
 import { networksOn } from '../../projections/desired/interface-roles.ts';
 import { isPrivateAddress } from '../../projections/desired/public-address.ts';
 import { isInternalInterface, isPrivate } from '../../projections/desired/site-networks.ts';
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import type { DataPorts } from '../../src/vocabulary/net/data-ports.ts';
+import { isMappingText } from '../../src/vocabulary/net/mapping.ts';
 import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { reachText } from '../../src/vocabulary/text/role-text.ts';
 import { printable } from '../output/terminal.ts';
@@ -142,6 +144,11 @@ export function briefly(all: readonly string[], most = MOST_SHOWN): string {
   return `${all.slice(0, most).join(', ')}${all.length > most ? ` and ${all.length - most} more` : ''}`;
 }
 
+export const networksText = (items: readonly string[]): string =>
+  items
+    .map((item) => item.replace('=', ', seen by other sites as '))
+    .join(items.some(isMappingText) ? '; ' : ', ');
+
 export const BRANCH_REACH: Readonly<Record<BranchReach, string>> = {
   all: 'reach each other, through the head office',
   hub: 'reach only the head office',
@@ -168,8 +175,8 @@ function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
   if (site === undefined)
     return present
       ? [
-          line('sites', 'Site', `${present.name}, with ${briefly(present.networks)}`),
-          ...leftOutLines(world, plan, 'sites', present.networks),
+          line('sites', 'Site', `${present.name}, with ${briefly(spelledNetworks(present))}`),
+          ...leftOutLines(world, plan, 'sites', spelledNetworks(present)),
         ]
       : [];
   const { kind, name, networks, branchesReach, sharedAddress } = site;
@@ -180,7 +187,7 @@ function siteLines(world: World, plan: Plan): readonly (Line | false)[] {
   return [
     kind === 'gateway'
       ? line('sites', 'Site', `${name}, with ${briefly(networks)}`)
-      : line(key, 'Networks', networks.join(', ') || 'none: this host only connects the branches'),
+      : line(key, 'Networks', networksText(networks) || 'none: this host only connects the branches'),
     local.length > 0 && line('sites', 'Local only', local.join(', ')),
     ...leftOutLines(world, plan, key, [...networks, ...local]),
     sharedAddress !== undefined && line('sharedAddress', 'Shared IP', sharedAddress),

@@ -17,7 +17,7 @@ export const SETUP_FLAGS = [
     type: 'networks',
     value: 'CIDR',
     summary:
-      "Networks of this host's site (default: its LANs); may be repeated. Its other LANs stay local. A head office without a LAN takes ''. Implies --connect-sites.",
+      "Networks of this host's site (default: its LANs); may be repeated. Its other LANs stay local. REAL=SEEN shows a network to the other sites under another prefix. A head office without a LAN takes ''. Implies --connect-sites.",
   },
   {
     name: 'branches-reach',

@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { namesIn } from '../../../projections/names.ts';
+import { spelledNetworks } from '../../../projections/sites/mappings.ts';
 import type { InvitationView } from '../../../projections/views.ts';
 import { requireLicense } from '../../commands/gate.ts';
 import { invitationState } from '../../commands/invitation-state.ts';
@@ -109,7 +110,7 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
       ),
       site: site && {
         name: site.name,
-        networks: site.networks,
+        networks: spelledNetworks(site),
         shared_address: site.shared_address,
         gateways: site.gateways.length,
       },

@@ -133,7 +133,13 @@ t.test('each answer has flags that give the same plan', async (t) => {
     ],
     [invited([OWN, '2001:db8::/64']), ['free'], { networks: OWN }, branch],
     [invited(['10.3.0.0/24'], { client_networks: [OWN] }), [], {}, branch],
-    [invited([PARIS, OWN]), [], { networks: OWN }, branch],
+    [invited([PARIS, OWN]), ['free'], { networks: OWN }, branch],
+    [
+      invited([PARIS, OWN]),
+      [],
+      { networks: `${PARIS}=10.201.1.0/24,${OWN}` },
+      { ...branch, networks: [`${PARIS}=10.201.1.0/24`, OWN] },
+    ],
     [
       invited([OWN], { ...ROUTED, client_networks: ['172.16.0.0/12'] }),
       [],
@@ -142,7 +148,7 @@ t.test('each answer has flags that give the same plan', async (t) => {
     ],
     [
       invited([PARIS, 'fd02::/64']),
-      [],
+      ['one-way'],
       { 'connect-sites': false },
       { kind: 'one-way', name: 'hq', networks: [HQ] },
     ],
