@@ -53,6 +53,8 @@ export interface Plan {
    * fd92:N::/64. A `new` one is not among the site's networks at the start.
    */
   readonly vlans?: Readonly<Record<Site, 'listed' | 'new'>>;
+  /** In the simulation: the sites whose LAN really is 192.168.1.0/24 and fd00:1::/64, and is mapped to the prefixes above. */
+  readonly mapped?: readonly Site[];
   /** Among connected sites: the full members that join without a site of their own. */
   readonly spares?: readonly Site[];
   /** Among connected sites: the standby hub, and the two branches with a direct link. */

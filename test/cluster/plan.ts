@@ -28,6 +28,12 @@ export const networksOf = (plan: Plan, site: Site, withVlan = plan.vlans?.[site]
   ...(withVlan ? vlanOf(plan, site) : []),
 ];
 
+/** The address or the network as the hosts of the site have it. */
+export const realAt = ({ lan, mapped }: Plan, site: Site, seen: string): string =>
+  mapped?.includes(site)
+    ? seen.replace(`10.91.${lan[site]}.`, '192.168.1.').replace(`fd91:${lan[site]}:`, 'fd00:1:')
+    : seen;
+
 export const service = (name: string, entry: Site, policy: Policy, ...exits: Site[]): Service => ({
   name,
   entry,

@@ -22,6 +22,8 @@ export interface Packet {
 export type Passage = {
   /** The elements of sets in which rules have counted the packet. */
   readonly counted: readonly { table: string; set: string; key: string; data?: string }[];
+  /** The addresses that rules have written into the packet. */
+  readonly translated?: Partial<Pick<Packet, 'source' | 'destination'>>;
 } & (
   | { readonly end: 'dropped' }
   | { readonly end: 'captured'; readonly mark: number }
@@ -100,6 +102,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
   const connection = { 3: word(0), 13: Buffer.alloc(16), 17: Buffer.alloc(2) };
   let [mark, hasSocket, isTracked, isTaken] = [packet.mark ?? 0, false, false, false];
   let departure: Link | undefined;
+  let translated: Passage['translated'];
 
   const at = (register: number) => registers.subarray(register < 8 ? register * 16 : (register - 4) * 4);
   const protocol = () => Buffer.of(packet.protocol === 'tcp' ? 6 : 17);
@@ -155,7 +158,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       case 'exthdr ':
         return undefined;
       case 'fib ': {
-        const address = data.flags & 1 ? packet.source : packet.destination;
+        const address = { ...packet, ...translated }[data.flags & 1 ? 'source' : 'destination'];
         if (data.result === 3) return word(isLocal(state, address) ? RTN.local : RTN.unicast);
         const oif = routeOf(state, { destination: address, mark: 0 })?.oif ?? 0;
         if (data.result === 2) return nameOf(state.links.find(({ index }) => index === oif));
@@ -230,6 +233,12 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
       return value !== undefined && store(data.dreg, value);
     }
     const value = Buffer.from(at(data.sreg).subarray(0, 16));
+    if (name === 'payload' && data.base === 1) {
+      const address = value.subarray(0, data.len);
+      headers[1].set(address, data.offset);
+      const side = data.offset + data.len === headers[1].length ? 'destination' : 'source';
+      translated = { ...translated, [side]: ipaddr.fromByteArray([...address]).toString() };
+    }
     if (name === 'meta' && data.key === 3) mark = numberOf(value);
     if (name === 'ct' && isTracked && data.key === 3) connection[3] = value.subarray(0, 4);
     if (name === 'ct' && isTracked && data.key === 13)
@@ -271,7 +280,7 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
   function follow() {
     const isOwn = packet.mark !== undefined;
     if (!isOwn && !passesHook('prerouting')) return undefined;
-    const route = routeOf(state, { ...packet, mark });
+    const route = routeOf(state, { ...packet, ...translated, mark });
     if (route?.type === 'local')
       return passesHook('input') && hasSocket ? ({ end: 'captured', mark } as const) : undefined;
     departure = state.links.find(({ index, up }) => up && index === route?.oif);
@@ -282,5 +291,9 @@ export function pass(state: KernelState, packet: Packet, listenPort?: number): P
     return isTaken ? ({ end: 'captured', mark } as const) : undefined;
   }
 
-  return { ...(follow() ?? { end: 'dropped' }), counted: [...counted.values()] };
+  return {
+    ...(follow() ?? { end: 'dropped' }),
+    counted: [...counted.values()],
+    ...(translated && { translated }),
+  };
 }

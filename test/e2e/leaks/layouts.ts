@@ -10,7 +10,7 @@ import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { applied } from '../scenes/barrier.ts';
 import { callerOf, eventually, type Member } from '../scenes/cluster.ts';
 import { DISTURBANCES, firewall } from './disturbances.ts';
-import { createSite, type Gateway, type Shape, type Site } from './site.ts';
+import { createSite, type Gateway, type Shape, type Site, seenAs } from './site.ts';
 
 const BRANCHES = ['entry', 'exit'] as const;
 /** In the order that gives them the lab's networks. */
@@ -74,6 +74,7 @@ export function inventLayout(seed: number) {
     role: pick(['limited', 'full'] as const),
     routes: pick(['pair', 'destination'] as const),
     owner: pick([true, true, false]),
+    isMapped: seed % 2 === 0,
   };
   const cases = Object.keys(PARTITIONS).flatMap((partition) =>
     Object.keys(CHANGES).map((change) => ({ partition, change })),
@@ -95,14 +96,20 @@ const addressesAt = (site: string, host: number) => [
   `fd91:${LANS[site]}::${host}`,
 ];
 
-export async function connect(members: readonly Member[], role: string): Promise<undefined> {
+export async function connect(
+  members: readonly Member[],
+  role: string,
+  isMapped = false,
+): Promise<undefined> {
   const call = callerOf(members[SITES.indexOf('hq')]);
   await applied(members);
   await call('PUT', '/v1/cluster/admission', { invitation_required: true });
   for (const [at, name] of SITES.entries()) {
     const { peer_id } = members[at].identity;
     if (role === 'limited' && at < BRANCHES.length) await call('PUT', `/v1/peers/${peer_id}`, { role });
-    const networks = [`10.91.${LANS[name]}.0/24`, `fd91:${LANS[name]}::/64`];
+    const networks = [`10.91.${LANS[name]}.0/24`, `fd91:${LANS[name]}::/64`].map((real) =>
+      isMapped && at < BRANCHES.length ? `${real}=${seenAs(real)}` : real,
+    );
     await call('POST', '/v1/sites', { name, gateway_ids: [peer_id], networks });
   }
   await call('POST', '/v1/sites/connect', { hub: 'hq', standby_hub: 'dr' });
@@ -111,11 +118,13 @@ export async function connect(members: readonly Member[], role: string): Promise
 }
 
 /** Beside the flows from the entry's site to the exit's, each LAN sends to all others. Their hosts reply with errors that quote it. */
-export function sendEverywhere({ spawn }: Site): void {
+export function sendEverywhere({ spawn, shape }: Site): void {
   for (const site of SITES)
     for (const [family, source] of addressesAt(site, 2).entries()) {
       const others = SITES.filter((one) => one !== site && one !== 'exit');
-      spawn(lanHostOf(SITES, site), 'send', source, ...others.map((one) => addressesAt(one, 2)[family]));
+      const shown = (one: string) =>
+        addressesAt(one, 2).map((real) => (shape.isMapped && one === 'entry' ? seenAs(real) : real));
+      spawn(lanHostOf(SITES, site), 'send', source, ...others.map((one) => shown(one)[family]));
     }
 }
 
@@ -132,7 +141,7 @@ export async function findLeaksInLayout(t: Test, seed: number) {
   const { shape, rounds } = inventLayout(seed);
   const lines = { ...shape.lines, hq: 'public', dr: 'public' } as const;
   const site = await createSite(t, shape as unknown as Shape, undefined, { lines }, (members) =>
-    connect(members, shape.role),
+    connect(members, shape.role, shape.isMapped),
   );
   sendEverywhere(site);
   const layout: Layout = { hub: 'hq', standby: 'dr', links: new Set([pairOf(...BRANCHES)]) };

@@ -30,7 +30,8 @@ export type Host = keyof typeof ADDRESSES;
 export type Gateway = 'entry' | 'exit';
 export const SENDERS = ['client', 'entry'] as const;
 export const SERVERS = ['server', 'exit'] as const;
-const DESTINATIONS = SERVERS.flatMap((host) => ADDRESSES[host]);
+/** The address or prefix that other sites use if its network is mapped. */
+export const seenAs = (real: string): string => real.replace('10.91.', '10.201.').replace('fd91:', 'fdc9:');
 
 export interface Shape {
   readonly routes: keyof typeof ROUTES;
@@ -43,6 +44,8 @@ export interface Shape {
   readonly back: 'direct' | 'reject' | undefined;
   /** A third agent has a `reject` service for the same routes. */
   readonly hub: boolean;
+  /** The entry and the exit are sites with mapped networks. */
+  readonly isMapped?: boolean;
 }
 
 /** With NAT of its own, a gateway keeps translating after its agent has died. */
@@ -158,6 +161,8 @@ export async function createSite(
     async () => capture.output() === 'ready\n' && 'ready\n'.length,
   );
 
+  const shown = (host: Host) => (shape.isMapped ? ADDRESSES[host].map(seenAs) : ADDRESSES[host]);
+  const destinations = SERVERS.flatMap(shown);
   const traffic = {} as Record<Host, LabProcess>;
   function startTraffic(host: Host): void {
     const isBound = host === 'client' || shape.routes === 'pair' || shape.routes === 'source';
@@ -167,8 +172,8 @@ export async function createSite(
     const others = host === 'exit' ? ADDRESSES.server.map((one) => `!${one}`) : [];
     traffic[host] =
       host === 'server' || host === 'exit'
-        ? spawn(host, 'serve', ...ADDRESSES[host], ...others)
-        : spawn(host, 'ask', ...DESTINATIONS.map((one, at) => `${sources[at % 2]},${one}`));
+        ? spawn(host, 'serve', ...(host === 'exit' ? shown(host) : ADDRESSES[host]), ...others)
+        : spawn(host, 'ask', ...destinations.map((one, at) => `${sources[at % 2]},${one}`));
   }
   for (const host of [...SERVERS, ...SENDERS]) startTraffic(host);
 
@@ -206,7 +211,7 @@ export async function createSite(
     /** Waits until both senders get answers from both servers, in TCP, UDP and ICMP of both families. */
     async flows(): Promise<void> {
       const from = SENDERS.map((host) => traffic[host].output().length);
-      const wanted = DESTINATIONS.flatMap((one) => ['tcp', 'udp', 'ping'].map((name) => `${name}>${one} `));
+      const wanted = destinations.flatMap((one) => ['tcp', 'udp', 'ping'].map((name) => `${name}>${one} `));
       const probe = async () => {
         await sleep(200);
         const silent = SENDERS.flatMap((host, at) => {

@@ -8,7 +8,7 @@ import { formatPublicRoot } from '../../../src/identity/trust-roots.ts';
 import { systemRandom } from '../../../src/vocabulary/clock.ts';
 import { createIds } from '../../../src/vocabulary/ids.ts';
 import type { Cluster, Plan, Site } from '../../cluster/contract.ts';
-import { networksOf, routesOf } from '../../cluster/plan.ts';
+import { networksOf, realAt, routesOf } from '../../cluster/plan.ts';
 import { withPlannedNames } from '../../cluster/renames.ts';
 import { call as callOnce } from '../../cluster/world.ts';
 import { actsOf } from './acts.ts';
@@ -127,7 +127,10 @@ async function found(world: World, plan: Plan, directory: string, role: Role): P
       const isSpare = plan.spares?.includes(site);
       await setUp(site, (await call('hq', 'POST', '/v1/invitations', isSpare ? { role: 'full' } : {})).token);
       if (isSpare) continue;
-      const { services } = await call(site, 'POST', '/v1/sites/join', { networks: networksOf(plan, site) });
+      const networks = networksOf(plan, site).map((seen) =>
+        [...new Set([realAt(plan, site, seen), seen])].join('='),
+      );
+      const { services } = await call(site, 'POST', '/v1/sites/join', { networks });
       for (const { id, name } of services) ids[name] = id;
     }
     if (plan.layout === undefined) return;

@@ -52,6 +52,8 @@ export interface Host {
   /** The line by which the host's own packet leaves. */
   wireTo(destination: string, mark: number): Wire | undefined;
   pass(packet: Packet): Passage;
+  /** An address of its site, as the site's hosts have it. */
+  realOf(seen: string): string;
   tally(elements: Passage['counted'], packets: number): void;
 }
 

@@ -8,6 +8,7 @@ import type { NftTally } from '../../../src/kernel/contract.ts';
 import { readSettings } from '../../../src/settings.ts';
 import type { Random } from '../../../src/vocabulary/clock.ts';
 import type { Plan, Site } from '../../cluster/contract.ts';
+import { realAt } from '../../cluster/plan.ts';
 import { createFakeKernel, type FakeKernel } from '../../fake-kernel/kernel.fake.ts';
 import { type Packet, type Passage, pass, routeOf } from '../../fake-kernel/packets.ts';
 import { seededRandom } from '../virtual-clock.ts';
@@ -75,6 +76,8 @@ export class Host {
     return this.world.network.wires.filter(({ site }) => site === this.site);
   }
 
+  realOf = (seen: string): string => realAt(this.#plan, this.site, seen);
+
   get isFrozen(): boolean {
     return this.#held !== undefined;
   }
@@ -107,7 +110,7 @@ export class Host {
     const { index } = kernel.addDevice({ name: LAN });
     const lan = this.#plan.lan[this.site];
     const vlan = this.#plan.vlans ? [`10.92.${lan}.1/24`, `fd92:${lan}::1/64`] : [];
-    for (const cidr of [`10.91.${lan}.1/24`, `fd91:${lan}::1/64`, ...vlan]) {
+    for (const cidr of [`10.91.${lan}.1/24`, `fd91:${lan}::1/64`, ...vlan].map(this.realOf)) {
       await rt.addAddress(index, cidr);
       await route(cidr, index);
     }

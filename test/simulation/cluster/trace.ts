@@ -70,14 +70,21 @@ export function traceOf(first: Host, { servers }: Workload, packet: Packet): Tra
   }
 
   function arrives(host: Host, arrival: string): Trace {
-    const passage = host.pass({ ...packet, arrival });
+    const sent = { ...packet, arrival, ...(arrival === LAN && { source: host.realOf(packet.source) }) };
+    const passage = host.pass(sent);
     counted.push([host, passage.counted]);
     if (passage.end === 'dropped' || hops.length > 3) return end('blocked');
+    const { source, destination } = { ...sent, ...passage.translated };
+    const isDirect = passage.end === 'left' && host.wires.some(({ device }) => device === passage.device);
+    const isLocal = passage.end === 'left' && passage.device === LAN;
+    if (
+      source !== (isDirect ? sent : packet).source ||
+      destination !== (isLocal ? host.realOf(packet.destination) : packet.destination)
+    )
+      throw new Error(`${host.site} passes on ${JSON.stringify(sent)} from ${source} to ${destination}`);
     if (passage.end === 'captured') return relayed(host, passage.mark);
-    if (passage.device === LAN) return delivered(host);
-    return host.wires.some(({ device }) => device === passage.device)
-      ? end('direct')
-      : tunneled(host, passage.device);
+    if (isLocal) return delivered(host);
+    return isDirect ? end('direct') : tunneled(host, passage.device);
   }
 
   return arrives(first, LAN);
