@@ -135,6 +135,7 @@ import {
   SiteLinkSet,
   SiteLocalNetworksSet,
   SiteNetworks,
+  SiteNetworksDeclared,
   SiteServicesRetired,
   SiteStandbyHubSet,
   SiteUpdated,
@@ -309,6 +310,12 @@ export const CATALOGUE = {
   ),
   'site.created': row('config', 1, SiteCreated, 'A site was created.'),
   'site.updated': row('config', 1, SiteUpdated, 'The name or the shared address of a site changed.'),
+  'site.networks_declared': row(
+    'config',
+    1,
+    SiteNetworksDeclared,
+    'The networks of a site that waits for its first gateway were set.',
+  ),
   'site.local_networks_set': row(
     'config',
     1,

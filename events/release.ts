@@ -14,6 +14,7 @@ export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
   'access.rule_expired',
   'network.released',
   'service.connection_set',
+  'site.networks_declared',
   'site.services_retired',
   'token.revoked',
 ]);

@@ -36,7 +36,7 @@ export interface Lookup {
   })[];
   readonly otherCount: number;
   /** No route takes the destination, and it is in a network that has left this site. */
-  readonly blocked?: { readonly cidr: string; readonly site: string };
+  readonly blocked?: { readonly cidr: string; readonly site: string; readonly isAwaited?: true };
   /** The network of the host that a route excludes, if the destination is in one. */
   readonly local: (SparedPart & Match) | undefined;
 }

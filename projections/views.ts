@@ -158,6 +158,8 @@ export interface SiteRecord extends AddedSiteSettings {
   readonly name: string;
   /** The address that moves between its two gateways. */
   readonly shared_address: string | null;
+  /** In a view, only a site that waits for its first gateway has this field. */
+  readonly declared_networks?: readonly string[];
 }
 
 export interface SiteView extends SiteRecord {

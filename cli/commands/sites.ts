@@ -107,7 +107,8 @@ export const list: Run = async (context) => {
       {
         title: 'STATE',
         value: stateText,
-        paint: (state, style) => (state === 'connected' ? style.green(state) : style.red(state)),
+        paint: (state, style) =>
+          style[state === 'connected' ? 'green' : state === 'waiting' ? 'dim' : 'red'](state),
       },
       { title: 'GATEWAYS', value: gatewaysText },
       { title: 'NETWORKS', value: (site) => spelledNetworks(site).join(',') },
@@ -191,19 +192,27 @@ export const create: Run = async (context, input) => {
   const client = await context.client();
   const name = input.arg(0);
   const { layout } = await readSites(client);
-  const gateways = input.list('gateways');
-  if (gateways === undefined && !(await client.list('/v1/peers', 'peers')).some((peer) => peer.name === name))
-    throw usageFailure(`no peer is named '${name}'. Name the site's gateway with --gateways PEER.`);
-  const body = {
-    name,
-    ...(await settingsOf(client, input, gateways ?? [name])),
-    covers: input.list('covers'),
-  };
+  const hasPeer = async () =>
+    (await client.list('/v1/peers', 'peers')).some(
+      (peer) => peer.name === name && !['left', 'removed'].includes(peer.state),
+    );
+  const gateways = input.list('gateways') ?? ((await hasPeer()) ? [name] : []);
+  if (gateways.length === 0 && input.list('networks') === undefined)
+    throw usageFailure(
+      `no peer is named '${name}'. Name the site's gateway with --gateways PEER, or give --networks CIDR,... to let the site wait for one.`,
+    );
+  const body = { name, ...(await settingsOf(client, input, gateways)), covers: input.list('covers') };
   const change = { method: 'POST', path: '/v1/sites', body } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const site = await client.post(change.path, change);
   await show(context, site);
   await noteSameSubnet(context, client, site);
+  if (gateways.length === 0)
+    context.terminal.note(
+      printable(
+        `The site waits for a gateway. To invite one, run: arctic peers invite --site ${shellWord(name)}`,
+      ),
+    );
   if (layout === null)
     context.terminal.note("Note: to carry traffic between the sites, run 'arctic sites connect'.");
   return EXIT.success;

@@ -122,11 +122,6 @@ export function withSites({ spec, left }: Exported, present: readonly SiteSpec[]
       ),
     ],
   }));
-  const warnings = sites
-    .filter(({ gateways }) => gateways.length === 0)
-    .map(
-      ({ name }) => `site '${name}' has no gateway, and needs one before this file can build a new cluster`,
-    );
   const implied = new Set<ServiceSpec>();
   for (const link of linksOf(sites).filter(({ exits }) => exits.length > 0)) {
     const [service, second] = spec.services.filter((one) => servesLink(link, one));
@@ -135,7 +130,7 @@ export function withSites({ spec, left }: Exported, present: readonly SiteSpec[]
   }
   return {
     spec: { ...spec, sites, services: spec.services.filter((one) => !implied.has(one)) },
-    left: [...left, ...warnings],
+    left,
   };
 }
 

@@ -55,6 +55,7 @@ export const SITES: Group = {
             ['unreachable', 'No gateway responds, or this host cannot carry traffic to the site.'],
             ['not connected', "The sites have no hub. Run 'arctic sites connect'."],
             ['no gateway', 'Its last gateway was removed.'],
+            ['waiting', 'The site has no gateway yet.'],
           ],
         },
       ],
@@ -65,10 +66,10 @@ export const SITES: Group = {
     {
       name: 'sites create',
       changes: true,
-      summary: 'Make a site of peers that are already members.',
+      summary: 'Create a site, also before its gateway exists.',
       description:
-        "Creates a site. If the sites are connected, so is the new one. For a new host, use 'arctic peers invite' " +
-        "instead, because setup creates the host's site. By default, the gateway is the peer with the site's name, and the networks are its client networks.",
+        "By default, the gateway is the peer with the site's name, and the networks are its client networks. " +
+        'Without such a peer, the site waits for a gateway, and traffic to its networks is blocked until then.',
       args: [{ name: 'NAME', required: true, summary: 'Name of the new site.' }],
       flags: [...SETTINGS.filter(({ name }) => name !== 'name'), AS, COVERS, DRY_RUN],
       examples: [
@@ -76,6 +77,7 @@ export const SITES: Group = {
           line: 'arctic sites create paris --networks 10.1.0.0/24',
           says: 'with the peer paris as its gateway',
         },
+        { line: 'arctic sites create shop17 --networks 10.17.0.0/24', says: 'its gateway comes later' },
       ],
       json: orDryRun({ api: 'Site' }),
       load: async () => (await commands()).create,

@@ -9,9 +9,9 @@ import { entry } from './story.ts';
 const ROLES = { hub: ' (hub)', standby_hub: ' (standby)', branch: '' } as const;
 const MAX_ROWS = 8;
 
-/** One line for each state that is not `connected`: `oslo and rome: down`. */
+/** One line for each state that is a fault: `oslo and rome: down`. */
 export function illLines(sites: readonly SiteState[], maxNames: number): readonly string[] {
-  const ill = illFirst(sites).filter(({ state }) => state !== 'connected');
+  const ill = illFirst(sites).filter(({ state }) => state !== 'connected' && state !== 'waiting');
   return [...Map.groupBy(ill, ({ text }) => text)].map(([text, all]) => {
     const names = all.map(({ name }) => name);
     return `${listText(names, maxNames)}: ${text}`;
@@ -32,7 +32,13 @@ function siteColumns(sites: readonly SiteState[], now: number): readonly Column<
       value: ({ text, since }) =>
         since === null ? text : `${text} for ${millisecondsText(Math.max(1_000, now - Date.parse(since)))}`,
       paint: (text, style) =>
-        text === 'connected' ? style.green(text) : / for /.test(text) ? style.red(text) : style.yellow(text),
+        text === 'connected'
+          ? style.green(text)
+          : text.startsWith('waits')
+            ? style.dim(text)
+            : / for /.test(text)
+              ? style.red(text)
+              : style.yellow(text),
     },
     ...(sites.some(({ gateways }) => gateways.length > 1) ? [gateway] : []),
     { title: 'PATH', value: ({ path }) => path ?? '-', shrinkTo: 16 },

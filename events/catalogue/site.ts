@@ -20,6 +20,9 @@ export const SiteUpdated = Type.Object(
   strict,
 );
 
+/** They count until the site has its first gateway, and are then written as that peer's client networks. */
+export const SiteNetworksDeclared = Type.Object({ declared_networks: ReachField }, strict);
+
 export const SiteLocalNetworksSet = Type.Object({ local_networks: ReachField }, strict);
 
 /** The entity is the site that the networks have left. The last event that names a network counts, whatever its site. */

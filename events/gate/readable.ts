@@ -52,6 +52,8 @@ function hasRealAddresses({ type, data }: AnyEvent): boolean {
       );
     case 'site.updated':
       return data.shared_address == null || canonicalIp(data.shared_address) === data.shared_address;
+    case 'site.networks_declared':
+      return data.declared_networks.every(isCidr);
     case 'site.local_networks_set':
       return data.local_networks.every(isCidr);
     case 'site.networks_blocked':

@@ -77,6 +77,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'token.revoked',
       'service.connection_set',
       'site.services_retired',
+      'site.networks_declared',
       'access.extended_rule_added',
       'access.extended_rule_deleted',
       'access.rule_expired',

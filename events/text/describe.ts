@@ -207,6 +207,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'site.created': (d) => `site ${d.name} created`,
   'site.updated': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
   'site.settings_set': (d, entity, name) => `site ${name(entity)} updated: ${settings(d, name)}`,
+  'site.networks_declared': (d, entity, name) =>
+    `site ${name(entity)} waits for a gateway, with ${d.declared_networks.join(', ')}`,
   'site.local_networks_set': (d, entity, name) =>
     `local networks of site ${name(entity)} set to ${d.local_networks.join(', ') || 'none'}`,
   'site.networks_blocked': (d, entity, name) =>

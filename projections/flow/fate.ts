@@ -44,7 +44,16 @@ export interface FlowFate {
 
 const denied = (why: string): FlowFate => ({ outcome: 'denied', text: `rejected: ${why}`, needs: [] });
 
-export function blockedText({ cidr, site }: { readonly cidr: string; readonly site?: string }): string {
+export function blockedText({
+  cidr,
+  site,
+  isAwaited,
+}: {
+  readonly cidr: string;
+  readonly site?: string;
+  readonly isAwaited?: true;
+}): string {
+  if (isAwaited) return `rejected, unless this host has a specific route: site ${site} waits for a gateway`;
   const why = site === undefined ? 'is protected' : `is no longer connected through site ${site}`;
   return `rejected, unless this host has a specific route: ${cidr} ${why}, and is blocked until 'arctic sites release'`;
 }

@@ -20,7 +20,7 @@ export const SITE_FIELDS = [
   ...ADDED_SITE_SETTINGS.map(({ field }) => field),
 ] as const;
 
-type Fields = EventData['site.updated'] & AddedSiteSettings;
+type Fields = EventData['site.updated'] & Partial<EventData['site.networks_declared']> & AddedSiteSettings;
 
 interface Entry {
   readonly registers: Registers<Fields>;
@@ -62,6 +62,8 @@ export class Sites {
     if (event.type === 'site.deleted') entry.deleted = earlier(entry.deleted, stamp);
     if (event.type === 'site.created' || SETS_SITE.includes(event.type))
       write(entry.registers, SITE_FIELDS, event.data as Fields, stamp);
+    if (event.type === 'site.networks_declared')
+      write(entry.registers, ['declared_networks'], event.data, stamp);
     if (event.type !== 'site.networks_blocked' && event.type !== 'site.networks_released') return;
     const site = event.type === 'site.networks_blocked' ? event.entity : null;
     for (const cidr of event.data.networks) write(this.#former, [cidr], { [cidr]: site }, stamp);
@@ -85,10 +87,12 @@ export class Sites {
       .map(([id, { registers }]) => {
         const name = freeName(registers.values.name ?? id, (one) => taken.has(one));
         taken.add(name);
+        const { declared_networks } = registers.values;
         return {
           id: id as SiteId,
           name,
           shared_address: registers.values.shared_address ?? null,
+          ...(declared_networks && { declared_networks }),
           ...changedIn(ADDED_SITE_SETTINGS, registers.values),
         };
       });

@@ -29,7 +29,7 @@ export interface SiteChange {
 const FOLDED = Object.keys(CATALOGUE).filter((type) => /^(peer|site)\./.test(type));
 /** The state of a site shows what these events did. Every other event of a site is told in its own words. */
 const OF_STATE = new Set<string>([
-  ...['site.created', 'site.updated', 'site.deleted', 'site.networks_blocked'],
+  ...['site.created', 'site.updated', 'site.deleted', 'site.networks_blocked', 'site.networks_declared'],
   ...['peer.site_set', 'peer.client_networks_set'],
   ...ADDED_SITE_SETTINGS.map(({ added }) => added.event),
 ]);

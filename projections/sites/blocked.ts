@@ -1,6 +1,6 @@
 /**
  * Clients go on sending to a network that has left its site, and the default route would take those packets unencrypted. So the other
- * sites' gateways block it until an operator releases it, or a site has it again. Pure.
+ * sites' gateways block it until an operator releases it, or a site has it again. They also block a site that waits for a gateway. Pure.
  */
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
@@ -8,7 +8,7 @@ import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { isOlder } from '../../src/vocabulary/version.ts';
 import type { BlockedNetwork, PeerView, SitesView, SiteView, Views } from '../views.ts';
-import { hasDeparted, servedNetworks } from './view.ts';
+import { hasDeparted, isWaiting, servedNetworks } from './view.ts';
 
 type Gateway = Pick<PeerView, 'membership' | 'site_id'>;
 
@@ -30,8 +30,19 @@ export function blockedAfter(before: SitesView, after: SitesView): readonly Bloc
     servedNetworks(after.layout ? after.all : []).flatMap((one) => (held.has(keyOf(one)) ? [] : one.cidr)),
   );
   const connected = new Set(after.layout ? servedNetworks(after.all).map(keyOf) : []);
-  const all = new Map([...before.blocked, ...left].map((one) => [one.cidr, one]));
-  return [...all.values()].filter((one) => !granted.covers(one.cidr) && !connected.has(keyOf(one)));
+  const kept = [...before.blocked, ...left].filter(
+    (one) => !granted.covers(one.cidr) && !connected.has(keyOf(one)),
+  );
+  const awaited = (after.layout ? after.all.filter(isWaiting) : []).flatMap(({ id, networks }) =>
+    networks.map((cidr) => ({ cidr, site_id: id })),
+  );
+  return [...new Map([...kept, ...awaited].map((one) => [one.cidr, one])).values()];
+}
+
+/** The blocked networks that an operator can release. Those of a site that waits are connected when its gateway arrives. */
+export function formerNetworks({ all, blocked, layout }: SitesView): readonly BlockedNetwork[] {
+  const awaited = new Set(layout && all.filter(isWaiting).flatMap(({ networks }) => networks));
+  return blocked.filter(({ cidr }) => !awaited.has(cidr));
 }
 
 /** A site's own traffic to its former network was never carried, so its gateways do not block it. */
@@ -64,5 +75,7 @@ export function blockOf(views: Views, host: PeerId, address: string) {
   const found = except.some((cidr) => isWithin(address, cidr)) ? undefined : blockedAround(networks, address);
   // In a past state, the host may have run a release without the block.
   if (found === undefined || isOlder(peer?.agent_version ?? '', '1.11.0')) return undefined;
-  return { cidr: found.cidr, site: views.sites().nameOf(found.site_id) ?? found.site_id };
+  const { cidr, site_id } = found;
+  const isAwaited = views.sites().get(site_id)?.declared_networks?.includes(cidr);
+  return { cidr, site: views.sites().nameOf(site_id) ?? site_id, ...(isAwaited && { isAwaited }) };
 }

@@ -12,6 +12,7 @@ import { memoEach } from '../desired/memo.ts';
 import type { Connection, PeerView, SiteLayout, SitesView, SiteView, Views } from '../views.ts';
 import { hubsOf, linkedWith } from './layout.ts';
 import { hiddenAt } from './mappings.ts';
+import { isWaiting } from './view.ts';
 
 export interface SiteTable {
   /** The networks of all sites, each once. */
@@ -25,7 +26,9 @@ export interface SiteTable {
   lengthAround(cidr: Cidr): number | undefined;
 }
 
-export const tableOf = memoEach(({ all }: SitesView): SiteTable => {
+export const tableOf = memoEach((sites: SitesView): SiteTable => {
+  // No route leads to a site that waits, and every gateway blocks its networks (blocked.ts).
+  const all = sites.all.filter((site) => !isWaiting(site));
   const networks = [...new Set(all.flatMap((site) => site.networks))];
   const byGateway = new Map(all.flatMap((site) => site.gateways.map((id) => [id, site])));
   const lengths = [...new Set(networks.map(prefixLength))].sort((a, b) => b - a);

@@ -10,6 +10,9 @@ type Gateway = Pick<PeerView, 'id' | 'membership' | 'site_id' | 'client_networks
 export const hasDeparted = ({ membership }: Pick<PeerView, 'membership'>): boolean =>
   membership === 'left' || membership === 'removed';
 
+/** The site was declared, and has never had a gateway. Unlike a site that has lost its gateway, it is no fault. */
+export const isWaiting = ({ declared_networks }: SiteRecord): boolean => declared_networks !== undefined;
+
 /** The networks of the sites that have a gateway. */
 export const servedNetworks = (sites: SitesView['all']) =>
   sites.flatMap(({ id, gateways, networks }) =>
@@ -25,15 +28,17 @@ export function sitesView(
   past?: Pick<SitesView, 'nameOf' | 'hasHad'>,
 ): SitesView {
   const bySite = Map.groupBy(records.length === 0 ? [] : peers, ({ site_id }) => site_id);
-  const all = records.map(({ id, name, shared_address, ...added }) => {
+  const all = records.map(({ id, name, shared_address, declared_networks, ...added }) => {
     const gateways = bySite.get(id) ?? [];
+    const declared = gateways.length === 0 ? declared_networks : undefined;
     return {
       id,
       name,
       shared_address,
+      ...(declared && { declared_networks: declared }),
       ...changedIn(ADDED_SITE_SETTINGS, added),
       gateways: gateways.filter((peer) => !hasDeparted(peer)).map((peer) => peer.id),
-      networks: (gateways[0]?.client_networks ?? []) as readonly Cidr[],
+      networks: (gateways[0]?.client_networks ?? declared ?? []) as readonly Cidr[],
     };
   });
   const byId = new Map(all.map((site) => [site.id as string | undefined, site]));

@@ -16,7 +16,7 @@ import { statusOf, statusText } from './words.ts';
 
 export type { SiteInput, SiteLink };
 
-/** The worst first. `no_hub`: the site works, but every hub is down. `unknown`: this host has no word of it. */
+/** The worst first. `no_hub`: the site works, but every hub is down. `unknown`: this host has no word of it. `waiting` is no fault. */
 export const SITE_STATES = [
   'down',
   'no_gateway',
@@ -25,6 +25,7 @@ export const SITE_STATES = [
   'no_hub',
   'unknown',
   'connected',
+  'waiting',
 ] as const;
 
 export interface SiteState {
@@ -131,6 +132,7 @@ function ofSpares({ gateways }: Site, inUse: Gateway, { isUp, peerOf }: SiteInde
 function healthOf(site: Site, index: SiteIndex): Health {
   const { hubs, isUp, isLost, peerOf } = index;
   const gateway = index.inUse(site);
+  if (site.state === 'waiting') return health('waiting', 'waits for a gateway');
   if (gateway === undefined) return health('no_gateway');
   if (site.state === 'not_connected') return health('not_connected');
   const isUnrelated = peerOf(gateway)?.unrelated;

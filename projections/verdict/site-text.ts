@@ -9,8 +9,18 @@ const MAX_OUTAGES = 3;
 
 const isConnected = ({ state }: SiteState): boolean => state === 'connected' || state === 'degraded';
 
-/** `38 of 40 sites are connected.` */
-export function connectedText(sites: readonly SiteState[], isPast = false): string {
+/** `38 of 40 sites are connected. 3 more wait for a gateway.` */
+export function connectedText(all: readonly SiteState[], isPast = false): string {
+  const sites = all.filter(({ state }) => state !== 'waiting');
+  const waiting = all.length - sites.length;
+  if (waiting === 0) return countText(sites, isPast);
+  const waits = `${isPast ? 'waited' : waiting === 1 ? 'waits' : 'wait'} for a gateway.`;
+  return sites.length === 0
+    ? `${waiting === 1 ? 'The only site' : `All ${waiting} sites`} ${waits}`
+    : `${countText(sites, isPast)} ${waiting} more ${waits}`;
+}
+
+function countText(sites: readonly SiteState[], isPast: boolean): string {
   const [is, are, has, have] = isPast ? ['was', 'were', 'had', 'had'] : ['is', 'are', 'has', 'have'];
   const count = sites.filter(isConnected).length;
   if (count < sites.length) return `${count} of ${sites.length} sites ${count === 1 ? is : are} connected.`;

@@ -25,7 +25,7 @@ export function configuredSites(views: Views): (site: SiteView) => Static<typeof
   const { layout } = views.sites();
   const links = Map.groupBy(connectionsIn(views), branchOf);
   const unlinked = new Set(missingConnections(views).flatMap((one) => (one.is_direct ? [] : branchOf(one))));
-  return ({ id, name, networks, shared_address, gateways, ...added }) => ({
+  return ({ id, name, networks, shared_address, gateways, declared_networks, ...added }) => ({
     id,
     name,
     is_hub: layout?.hub_id === id,
@@ -40,7 +40,13 @@ export function configuredSites(views: Views): (site: SiteView) => Static<typeof
       })),
     shared_address,
     ...changedIn(ADDED_SITE_SETTINGS, added),
-    state: gateways.length === 0 ? 'no_gateway' : !layout || unlinked.has(id) ? 'not_connected' : 'connected',
+    state: declared_networks
+      ? 'waiting'
+      : gateways.length === 0
+        ? 'no_gateway'
+        : !layout || unlinked.has(id)
+          ? 'not_connected'
+          : 'connected',
     services: (links.get(id) ?? []).map(({ service }) => ({ id: service.id, name: service.name })),
   });
 }

@@ -3,11 +3,13 @@
 import type { HostInterface } from '../../projections/desired/interface-roles.ts';
 import { hostCidr, isWide, type LocalNetwork } from '../../projections/desired/local-networks.ts';
 import { isPrivate } from '../../projections/desired/site-networks.ts';
+import { formerNetworks } from '../../projections/sites/blocked.ts';
 import { freePrefix } from '../../projections/sites/free-prefix.ts';
 import { isHub } from '../../projections/sites/layout.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { hiddenAt, hiddenNetworks, mappingsOf, unaddressed } from '../../projections/sites/mappings.ts';
 import { overlapsAmong, ownedNetworks, ownersIn } from '../../projections/sites/ownership.ts';
+import { isWaiting } from '../../projections/sites/view.ts';
 import type { SiteView, Views } from '../../projections/views.ts';
 import type { SiteFacts, UndeclaredNetwork } from '../health/facts.ts';
 import type { ServiceClient } from '../measurements/contract.ts';
@@ -121,7 +123,7 @@ function sameSubnets(
 
 /** A branch reports only the problems of its own site. */
 export function siteFactsAt(views: Views, host: Host): SiteFacts {
-  const { all, layout, blocked, nameOf } = views.sites();
+  const { all, layout, nameOf } = views.sites();
   const owned = ownedNetworks(ownersIn(views));
   const own = all.find(({ gateways }) => gateways.includes(host.id));
   const isFull = views.peers.get(host.id)?.role === undefined;
@@ -132,12 +134,14 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
   const isHidden = hiddenAt(own);
   return {
     own: own && { name: own.name, isStandby },
-    sites: all.filter(concerns).map(({ id, name, gateways, shared_address }) => ({
-      id,
-      name,
-      gateways: gateways.length,
-      hasSharedAddress: shared_address !== null,
-    })),
+    sites: all
+      .filter((site) => concerns(site) && !isWaiting(site))
+      .map(({ id, name, gateways, shared_address }) => ({
+        id,
+        name,
+        gateways: gateways.length,
+        hasSharedAddress: shared_address !== null,
+      })),
     undeclared:
       all.length === 0
         ? []
@@ -146,7 +150,8 @@ export function siteFactsAt(views: Views, host: Host): SiteFacts {
             owned.map(({ cidr }) => cidr),
             host,
           ),
-    blocked: blocked
+    awaited: all.filter(isWaiting).flatMap(({ networks }) => networks),
+    blocked: formerNetworks(views.sites())
       .filter(({ site_id }) => isFull || (own && own.id !== site_id))
       .map(({ cidr, site_id }) => ({
         cidr,

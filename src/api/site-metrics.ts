@@ -94,7 +94,7 @@ export function registerSiteMetrics(context: ApiContext): void {
   }
   gauge(
     'arctic_site_state',
-    'On a full member, the state of each site. The value is 1, and the label is connected, degraded, down, no_hub, not_connected, no_gateway, or unknown.',
+    'On a full member, the state of each site. The value is 1, and the label is connected, degraded, down, no_hub, not_connected, no_gateway, waiting, or unknown.',
     ['site', 'state'],
     () => statesNow().map(({ name: site, state }) => [{ site, state }, 1]),
   );

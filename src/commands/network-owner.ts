@@ -27,6 +27,7 @@ type Host = Pick<DecisionContext, 'localPeer' | 'networks'>;
 const GRANTS = [
   'peer.client_networks_set',
   'peer.site_set',
+  'site.networks_declared',
   'service.keep_source_set',
   'service.fallbacks_set',
 ];

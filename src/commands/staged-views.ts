@@ -239,7 +239,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     if (type === 'site.services_retired') isRetired = true;
     else if (type === 'site.created')
       records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
-    else if (SETS_SITE.includes(type))
+    else if (SETS_SITE.includes(type) || type === 'site.networks_declared')
       records = all.map((one) => (one.id === entity ? { ...one, ...(data as Partial<SiteRecord>) } : one));
     else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
     else if (type === 'site.layout_set' && data.hub_id === null) layout = null;

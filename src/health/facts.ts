@@ -712,6 +712,8 @@ export interface SiteFacts {
     readonly free: string | undefined;
   })[];
   readonly undeclared: readonly UndeclaredNetwork[];
+  /** The networks of the sites that wait for their first gateway. */
+  readonly awaited?: readonly string[];
   /** The networks that have left a site. */
   readonly blocked: readonly { readonly cidr: string; readonly site: string }[];
   readonly overlaps: readonly Record<

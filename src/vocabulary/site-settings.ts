@@ -7,7 +7,7 @@ const RELEASED = {
   gateways: {
     kind: 'list',
     placeholder: 'PEER,...',
-    help: "The one or two peers at the site. A new site has the peer with the site's name.",
+    help: "The one or two peers at the site. A new site has the peer with the site's name, or else waits for a gateway.",
   },
   shared_address: {
     kind: 'cidr',

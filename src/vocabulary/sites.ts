@@ -53,6 +53,7 @@ export const SITE_TYPES = [
   'site.services_retired',
   'site.settings_set',
   ...LAYOUT_TYPES,
+  'site.networks_declared',
   'site.networks_blocked',
   'site.networks_released',
   'peer.site_set',

@@ -79,7 +79,7 @@ function matchSites(wanted: readonly WantedSite[], current: readonly SiteState[]
 }
 
 function changeOf(after: SiteSpec, before: SiteState | undefined): readonly SiteChange[] {
-  if (after.gateways.length === 0 && before?.gateways.length !== 0)
+  if (after.gateways.length === 0 && before?.gateways.length)
     throw configurationFailure(
       `site '${after.name}' would have no gateway. Nothing was changed. Give it one of the peers, or remove the site.`,
     );

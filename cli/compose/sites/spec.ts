@@ -41,6 +41,7 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
     ({ name, shared_address, gateways, networks, internet_through, mapped_networks }) => ({
       ...(mapped_networks?.length && { mapped_networks }),
       ...(internet_through && { internet_through }),
+      ...(gateways.length === 0 && { declared_networks: networks }),
       id: name as SiteId,
       name,
       shared_address,

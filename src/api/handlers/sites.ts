@@ -2,6 +2,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { networksEverNamed } from '../../../projections/history/named-networks.ts';
+import { formerNetworks } from '../../../projections/sites/blocked.ts';
 import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
 import { isToInternet } from '../../../projections/sites/table.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
@@ -77,7 +78,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
     return {
       layout: shownLayout(views),
       sites: all.map(sitePresenter(context, whyClosed)),
-      blocked_networks: blocked.map((one) => ({
+      blocked_networks: formerNetworks(views.sites()).map((one) => ({
         ...one,
         site: nameOf(one.site_id) ?? one.site_id,
         packets: counts.get(one.cidr) ?? null,

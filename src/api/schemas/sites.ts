@@ -55,10 +55,11 @@ export const Site = Type.Object(
         Type.Literal('not_connected'),
         Type.Literal('unreachable'),
         Type.Literal('no_gateway'),
+        Type.Literal('waiting'),
       ],
       {
         description:
-          '`not_connected`: there is no hub. `unreachable`: no gateway responds, the gateway cannot deliver to its LAN, or this host cannot carry traffic to the site.',
+          '`not_connected`: there is no hub. `unreachable`: no gateway responds, the gateway cannot deliver to its LAN, or this host cannot carry traffic to the site. `waiting`: the site has never had a gateway.',
       },
     ),
     services: Type.Array(Type.Object({ id: ServiceIdField, name: NameField }, strict), {
@@ -72,7 +73,7 @@ export const ConfiguredSite = Type.Object(
   {
     ...Site.properties,
     gateways: Type.Array(Type.Omit(Site.properties.gateways.items, ['is_reachable'], strict)),
-    state: Type.Enum(['connected', 'not_connected', 'no_gateway']),
+    state: Type.Enum(['connected', 'not_connected', 'no_gateway', 'waiting']),
   },
   strict,
 );
@@ -145,7 +146,8 @@ export const SiteSettings = {
   gateway_ids: Type.Optional(
     Type.Array(PeerIdField, {
       maxItems: 16,
-      description: 'One or two peers. A new site has this host by default.',
+      description:
+        'One or two peers. A new site has this host by default. With none, it waits for a gateway.',
     }),
   ),
   ...JoinSiteBody.properties,

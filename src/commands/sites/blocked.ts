@@ -1,7 +1,7 @@
 /** The events that block and release the networks that have left their sites. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
-import { blockedAfter } from '../../../projections/sites/blocked.ts';
+import { blockedAfter, formerNetworks } from '../../../projections/sites/blocked.ts';
 import type { BlockedNetwork, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { Cidr, PeerId } from '../../vocabulary/brand.ts';
@@ -48,7 +48,8 @@ export function releaseEvents(
   wasProtected: (cidr: Cidr) => boolean,
 ): readonly AnyNewEvent[] {
   requireChangeable(views, context);
-  const { blocked, layout, all } = views.sites();
+  const { layout, all } = views.sites();
+  const blocked = formerNetworks(views.sites());
   const [ofSites, others] = [new Set<BlockedNetwork>(), new Set<Cidr>()];
   for (const [at, text] of given.entries()) {
     const cidr = networkCidr(text, `/networks/${at}`);

@@ -31,6 +31,12 @@ export interface SiteChange extends SiteSettings, ListEdits {
 const addedEvent = ({ field, added }: (typeof ADDED_SITE_SETTINGS)[number], entity: SiteId, value: unknown) =>
   ({ type: added.event, entity, data: { [field]: value } }) as AnyNewEvent;
 
+const declaredEvent = (entity: SiteId, networks: readonly string[]): AnyNewEvent => ({
+  type: 'site.networks_declared',
+  entity,
+  data: { declared_networks: [...networks] },
+});
+
 function* giveUp(transaction: Transaction, cidr: string, taker: SiteView, context: DecisionContext): Work {
   const owners = transaction.views.sites().all.filter(({ networks }) => networks.some((one) => one === cidr));
   if (owners.length === 0)
@@ -48,7 +54,7 @@ function* giveUp(transaction: Transaction, cidr: string, taker: SiteView, contex
   }
 }
 
-/** By default the site has this host as its gateway, and the name and the client networks of its gateways. */
+/** By default the site has this host as its gateway, and the name and the client networks of its gateways. Without a gateway, it waits for one. */
 export function* createSite(
   transaction: Transaction,
   settings: SiteSettings,
@@ -57,6 +63,11 @@ export function* createSite(
   const { views, add } = transaction;
   requireChangeable(views, context);
   const { gateway_ids = [context.localPeer] } = settings;
+  if (gateway_ids.length === 0 && (settings.name === undefined || !settings.networks?.length))
+    throw invalid(
+      settings.name === undefined ? '/name' : '/networks',
+      'a site without a gateway needs a name and at least one network. Give both, or name a gateway.',
+    );
   const peers = gateway_ids.map((id) => requirePeer(views, id as PeerId));
   const {
     name = peers[0]?.name ?? '',
@@ -90,18 +101,19 @@ export function* updateSite(
     ...settings,
     ...(taken.length > 0 && { add_networks: [...moved, ...(settings.add_networks ?? [])] }),
   };
-  const mayBeHub = (views.sites().layout?.hub_id ?? site.id) === site.id;
+  const gateways = [...new Set(settings.gateway_ids ?? site.gateways)] as PeerId[];
+  const holder = gateways[0] ?? views.peers.list().find(({ site_id }) => site_id === site.id)?.id;
+  const mayBeHub = holder !== undefined && (views.sites().layout?.hub_id ?? site.id) === site.id;
   const { networks, ...values } = valuesAfter(views, site, change, mayBeHub);
   const data: EventData['site.updated'] = {};
   if (values.name !== site.name) data.name = values.name;
   if (values.shared_address !== site.shared_address) data.shared_address = values.shared_address;
   if (Object.keys(data).length > 0) yield* add([{ type: 'site.updated', entity: site.id, data }]);
 
-  const gateways = [...new Set(settings.gateway_ids ?? site.gateways)] as PeerId[];
-  const holder = gateways[0] ?? views.peers.list().find(({ site_id }) => site_id === site.id)?.id;
-  if (holder === undefined || !sameValue(gateways.toSorted(), site.gateways.toSorted()))
+  if (!sameValue(gateways.toSorted(), site.gateways.toSorted()))
     yield* add(gatewayEvents(views, site, gateways, networks));
-  else if (!sameValue(networks, site.networks)) yield* add([networksEvent(holder, networks)]);
+  else if (!sameValue(networks, site.networks))
+    yield* add([holder ? networksEvent(holder, networks) : declaredEvent(site.id, networks)]);
 
   for (const row of ADDED_SITE_SETTINGS) {
     const value = values[row.field] ?? row.default;

@@ -20,7 +20,8 @@ export const LINE_TONES: Readonly<Record<SiteLine['state'], string>> = {
 };
 
 const keyOf = (...ids: readonly (string | null)[]): string => ids.toSorted().join();
-const hasLinks = ({ state }: SiteState): boolean => state !== 'no_gateway' && state !== 'not_connected';
+const hasLinks = ({ state }: SiteState): boolean =>
+  !['no_gateway', 'not_connected', 'waiting'].includes(state);
 
 /** @param direct the pairs of branches that have a direct link */
 export function linesOf(

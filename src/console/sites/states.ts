@@ -10,6 +10,7 @@ const TONES: Readonly<Record<SiteState['state'], string>> = {
   no_hub: 'degraded',
   unknown: 'unknown',
   connected: 'up',
+  waiting: 'unknown',
 };
 export const toneOf = ({ state }: SiteState): string => TONES[state];
 

@@ -194,10 +194,12 @@ export const SITE_CONDITIONS: readonly Condition[] = [
       if (siteFacts === undefined) return undefined;
       const sites = new Map(siteFacts.blocked.map(({ cidr, site }) => [cidr, site]));
       const counts = new Map(guard?.blocked?.map((one) => [one.cidr, one]));
-      return [...new Set([...sites.keys(), ...counts.keys()])].map((cidr) => ({
-        ...blocked(cidr, sites.get(cidr), counts.get(cidr)),
-        ...(peers?.length === 0 && counts.get(cidr)?.packets && { severity: 'warning' as const }),
-      }));
+      return [...new Set([...sites.keys(), ...counts.keys()]).difference(new Set(siteFacts.awaited))].map(
+        (cidr) => ({
+          ...blocked(cidr, sites.get(cidr), counts.get(cidr)),
+          ...(peers?.length === 0 && counts.get(cidr)?.packets && { severity: 'warning' as const }),
+        }),
+      );
     },
   },
   {

@@ -1,0 +1,66 @@
+/** A site that is declared before its gateway exists. */
+import t from 'tap';
+import { blockOf, formerNetworks } from '../../../projections/sites/blocked.ts';
+import { configuredSites } from '../../../src/api/configured-sites.ts';
+import { siteFactsAt } from '../../../src/api/site-facts.ts';
+import { decideRemovePeer } from '../../../src/commands/peers.ts';
+import { releaseEvents } from '../../../src/commands/sites/blocked.ts';
+import { createOffices } from './offices.ts';
+
+function declared(t) {
+  const offices = createOffices(t);
+  const paris = offices.branch('paris', '10.1.0.0/24');
+  const declare = (name, ...networks) =>
+    offices.change({ kind: 'create_site', settings: { name, networks, gateway_ids: [] } });
+  declare('shop', '10.17.0.0/24');
+  const shop = () => offices.views.sites().all.find(({ name }) => name === 'shop');
+  const facts = () => siteFactsAt(offices.views, { id: offices.hq, networks: [], failing: [] });
+  const state = () => configuredSites(offices.views)(shop()).state;
+  return { ...offices, paris, declare, shop, facts, state };
+}
+
+t.test('it waits without an alarm, and no traffic to it takes the default route', async (t) => {
+  const { views, hq, paris, facts, state, destinations, run, update } = declared(t);
+  t.equal(state(), 'waiting');
+  t.notOk(facts().sites.some(({ name }) => name === 'shop'));
+  t.same(facts().blocked, []);
+  t.notMatch(JSON.stringify(destinations()), /10\.17\./);
+  for (const host of [hq, paris]) t.match(blockOf(views, host, '10.17.0.9/32'), { isAwaited: true });
+  t.throws(
+    () => run((now, at) => ({ events: releaseEvents(now, ['10.17.0.0/24'], at, () => true), result: null })),
+    /it is a network of site shop/,
+  );
+  update('shop', { networks: ['10.18.0.0/24'] });
+  t.match(blockOf(views, paris, '10.18.0.9/32'), { isAwaited: true });
+  t.match(formerNetworks(views.sites()), [{ cidr: '10.17.0.0/24' }]);
+});
+
+t.test('its networks are its own', async (t) => {
+  const { declare, branch, update, change } = declared(t);
+  t.throws(() => declare('twin', '10.17.0.0/25'), /overlaps 10.17.0.0\/24 of shop/);
+  t.throws(() => declare('twin', '10.1.0.0/24'), /belongs to paris/);
+  t.throws(() => branch('rome', '10.17.0.0/24'), /already used by shop/);
+  t.throws(() => declare('empty'), /at least one network/);
+  t.throws(() => update('shop', { networks: [] }), { code: 'INVALID_REQUEST' });
+  t.throws(() => update('paris', { gateway_ids: [] }), /needs one or two/);
+  t.throws(() => change({ kind: 'connect_sites', settings: { standby_hub: 'shop' } }), /has no gateway/);
+});
+
+t.test('its gateway connects it, and the loss of that gateway is a fault', async (t) => {
+  const { views, admit, invite, join, shop, state, facts, destinations, execute } = declared(t);
+  const box = admit('shop', invite({ site: 'shop' }));
+  join(box);
+  t.equal(state(), 'connected');
+  t.same(shop().networks, ['10.17.0.0/24']);
+  t.same(views.sites().blocked, []);
+  t.match(String(destinations()['paris-hq']), '10.17.0.0/24');
+  execute((now, at) => decideRemovePeer(now, box, 0, at));
+  t.equal(state(), 'no_gateway');
+  t.match(facts().sites.at(-1), { name: 'shop', gateways: 0 });
+});
+
+t.test('it needs every member to read its event', async (t) => {
+  const { given, paris, declare } = declared(t);
+  given({ type: 'peer.updated', entity: paris, data: { version: '1.11.0' } });
+  t.throws(() => declare('later', '10.19.0.0/24'), /needs v2.0.0 on every member/);
+});
