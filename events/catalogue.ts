@@ -30,8 +30,10 @@ import {
   AdmissionClosed,
   AdmissionOpened,
   InvitationCreated,
+  InvitationHostAdmitted,
   InvitationReplaces,
   InvitationRevoked,
+  InvitationShared,
   InvitationUsed,
 } from './catalogue/invitation.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
@@ -192,7 +194,7 @@ export const CATALOGUE = {
   'license.installed': row('config', 1, LicenseInstalled, 'A verified license was installed.', 'joining'),
   'admission.closed': row('config', 1, AdmissionClosed, 'The cluster began to require invitations.'),
   'admission.opened': row('config', 1, AdmissionOpened, 'The cluster stopped requiring invitations.'),
-  'invitation.created': row('config', 1, InvitationCreated, 'A member issued a single-use invitation.'),
+  'invitation.created': row('config', 1, InvitationCreated, 'A member issued an invitation.'),
   'invitation.limited': row('config', 1, InvitationLimited, 'An invitation admits a limited member.'),
   'invitation.replaces': row(
     'config',
@@ -217,6 +219,18 @@ export const CATALOGUE = {
     1,
     InvitationSiteAllowed,
     'An invitation lets the new host become the gateway of a site.',
+  ),
+  'invitation.shared': row(
+    'config',
+    1,
+    InvitationShared,
+    'An invitation lets several hosts wait for admission.',
+  ),
+  'invitation.host_admitted': row(
+    'config',
+    1,
+    InvitationHostAdmitted,
+    'An operator admitted a waiting host to a site.',
   ),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),

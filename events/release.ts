@@ -12,6 +12,8 @@ export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
   'access.extended_rule_added',
   'access.extended_rule_deleted',
   'access.rule_expired',
+  'invitation.host_admitted',
+  'invitation.shared',
   'network.released',
   'service.connection_set',
   'site.networks_declared',

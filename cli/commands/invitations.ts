@@ -1,4 +1,6 @@
+import { MAX_USES } from '../../events/catalogue/invitation.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
+import { MAX_DAYS } from '../../src/vocabulary/invitations.ts';
 import { reachText } from '../../src/vocabulary/text/role-text.ts';
 import { durationOf } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
@@ -9,8 +11,6 @@ import { shellWord } from '../output/shell-word.ts';
 import { printable } from '../output/terminal.ts';
 import { roleFields } from '../parse/role-flags.ts';
 import { oldPeer } from './replace.ts';
-
-const LONGEST_MS = 30 * 86_400_000;
 
 /** A terminal would break a long line anywhere, so the command continues with backslashes. A pipe gets one line. */
 function joinCommand(token: string, columns = Number.POSITIVE_INFINITY): string {
@@ -48,11 +48,26 @@ export function joinInstructions(
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
 
+function sharedInstructions(
+  invitation: { readonly token: string; readonly expires_at: string },
+  uses: number,
+  { width, columns }: Pick<Output, 'width' | 'columns'>,
+): string {
+  const text =
+    `It works for ${uses === 1 ? 'one host' : `${uses} hosts`}, until ${showTime(invitation, 'expires_at')}. ` +
+    "Each host waits until you run 'arctic peers admit HOST --site SITE' on this member. Run this command on each host, as root:";
+  return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
+}
+
 export const invite: Run = async (context, input) => {
   const expires = input.text('expires') ?? '24h';
   const ms = durationOf(expires);
-  if (ms === undefined || ms < 1_000 || ms > LONGEST_MS)
-    throw usageFailure(`--expires must be a time from 1s to 30d, such as 15m or 2h, not '${expires}'.`);
+  const uses = input.number('uses');
+  const days = uses === undefined ? MAX_DAYS.single : MAX_DAYS.shared;
+  if (ms === undefined || ms < 1_000 || ms > days * 86_400_000)
+    throw usageFailure(`--expires must be a time from 1s to ${days}d, such as 15m or 2h, not '${expires}'.`);
+  if (uses !== undefined && (uses < 1 || uses > MAX_USES))
+    throw usageFailure(`--uses must be a number from 1 to ${MAX_USES}, not ${uses}.`);
   const client = await context.client();
   const given = input.text('replace');
   const old = given === undefined ? undefined : await oldPeer(client, given);
@@ -61,12 +76,14 @@ export const invite: Run = async (context, input) => {
       ttl_seconds: Math.round(ms / 1_000),
       ...roleFields(input),
       site: input.text('site'),
+      uses,
       ...(old && { replaces: old.id }),
     },
   });
   await context.output.either(
     invitation,
-    () => `Invitation ${invitation.id} created.\n${joinInstructions(invitation, context.output, old?.name)}`,
+    () =>
+      `Invitation ${invitation.id} created.\n${uses ? sharedInstructions(invitation, uses, context.output) : joinInstructions(invitation, context.output, old?.name)}`,
   );
   if (old?.state === 'active')
     context.terminal.note(
@@ -97,7 +114,12 @@ export const list: Run = async (context) => {
           ]
         : []),
       { title: 'EXPIRES', value: (row) => showTime(row, 'expires_at'), shrinkTo: 17 },
-      { title: 'USED BY', value: ({ used_by }) => names.get(used_by ?? '') ?? '-', shrinkTo: 7 },
+      {
+        title: 'USED BY',
+        value: ({ used_by, uses, admitted }) =>
+          uses ? `${admitted} of ${uses}` : (names.get(used_by ?? '') ?? '-'),
+        shrinkTo: 7,
+      },
       {
         title: 'AUTHOR',
         value: (row) => row.client_name ?? (row.client_id === null ? 'recovery' : show(row, 'client_id')),

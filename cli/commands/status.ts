@@ -19,6 +19,7 @@ import {
 } from '../status/sections.ts';
 import { siteTable } from '../text/sites.ts';
 import { entry } from '../text/story.ts';
+import { waitingHostText } from '../text/waiting-hosts.ts';
 import { statusAt } from './status-at.ts';
 
 export const status: Run = async (context, input) => {
@@ -73,6 +74,15 @@ export const status: Run = async (context, input) => {
     ];
     const sections = [
       problemSection(view),
+      ...(state.waiting_hosts
+        ? [
+            {
+              title: "Hosts that wait for 'arctic peers admit'",
+              entries: state.waiting_hosts.map(waitingHostText),
+              more: 'peers waiting',
+            },
+          ]
+        : []),
       ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
       ...hostSections(view, all ? hosts : undefined, !isBySite || all),
       ...(activity instanceof Refusal

@@ -1,8 +1,15 @@
 /** The first contact with the member that this host joins through. It changes nothing on either side. */
 import { isIP } from 'node:net';
 import { MIN_PEER_VERSION } from '../../events/release.ts';
-import { askForWelcome, type SignedKey, type Welcome } from '../../src/identity/welcome.ts';
+import {
+  askForWelcome,
+  type HostReport,
+  type SignedKey,
+  type Ticket,
+  type Welcome,
+} from '../../src/identity/welcome.ts';
 import { systemRandom } from '../../src/vocabulary/clock.ts';
+import { SHARED_POINTER } from '../../src/vocabulary/invitations.ts';
 import { createExchange, type Exchange, Unreachable } from '../client/exchange.ts';
 import type { Context } from '../context.ts';
 import { isRow, type Row, textOf } from '../fields.ts';
@@ -13,14 +20,21 @@ export interface Target {
   readonly address: string;
   /** Of its invitation. */
   readonly secret?: string | undefined;
+  /** With a shared invitation. */
+  readonly report?: HostReport | undefined;
 }
 
 /** Without a welcome and a fault, a member answers and gives no license, because there is no invitation. */
 export interface Meeting {
   readonly welcome?: Welcome;
+  /** The answer to a report. */
+  readonly ticket?: Ticket;
   readonly fault?: {
-    /** `address`: another address may lead to the member. `used`: this host may be the one that used the invitation. */
-    readonly kind: 'address' | 'used' | 'refused';
+    /**
+     * `address`: another address may lead to the member. `used`: this host may be the one that used the invitation. `shared`: the
+     * member wants a report. `busy`: the same request may work later.
+     */
+    readonly kind: 'address' | 'used' | 'shared' | 'busy' | 'refused';
     readonly text: string;
   };
 }
@@ -58,10 +72,17 @@ function refusal(address: string, body: Row): Meeting {
     return wrongAddress(`the agent at ${address} is not in a cluster yet: run 'arctic setup' there first.`);
   if (code === undefined || error === undefined)
     return wrongAddress(`${address} does not respond as an Arctic agent.`);
-  return { fault: { kind: code === 'CONFLICT' ? 'used' : 'refused', text: printable(error.slice(0, 300)) } };
+  const [detail] = [body['details']].flat();
+  const isShared = isRow(detail) && detail['pointer'] === SHARED_POINTER;
+  const kind = isShared ? 'shared' : code === 'CONFLICT' ? 'used' : code === 'FORBIDDEN' ? 'refused' : 'busy';
+  return { fault: { kind, text: printable(error.slice(0, 300)) } };
 }
 
-async function meetAt(exchange: Exchange, base: string, { address, secret }: Target): Promise<Meeting> {
+async function meetAt(
+  exchange: Exchange,
+  base: string,
+  { address, secret, report }: Target,
+): Promise<Meeting> {
   const send = async (path: string, body?: object) => {
     const { status, text } = await exchange.send({
       base,
@@ -77,13 +98,14 @@ async function meetAt(exchange: Exchange, base: string, { address, secret }: Tar
     return wrongAddress(`the agent at ${address} is older than v${MIN_PEER_VERSION}. Upgrade it first.`);
   if (key.status !== 200) return refusal(address, key.body);
   if (secret === undefined) return {};
-  const asking = askForWelcome(secret, key.body as unknown as SignedKey, systemRandom);
+  const asking = askForWelcome(secret, key.body as unknown as SignedKey, systemRandom, report);
   const impostor = wrongAddress(`the agent at ${address} did not issue this invitation.`);
   if (asking === undefined) return impostor;
   const answer = await send('/v1/welcome', asking.request);
   if (answer.status !== 200) return refusal(address, answer.body);
   const welcome = asking.open(textOf(answer.body, 'sealed') ?? '');
   if (welcome === undefined) return impostor;
+  if ('host_id' in welcome) return { ticket: { ...welcome, host_id: printable(welcome.host_id) } };
   return {
     welcome: {
       ...welcome,

@@ -39,7 +39,8 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
   return {
     joining,
     license: answers.license,
-    name: standing?.name ?? answers.name ?? joining?.welcome?.replaces ?? hostName,
+    name:
+      standing?.name ?? answers.name ?? joining?.welcome?.replaces ?? joining?.welcome?.host_name ?? hostName,
     parent,
     address: answers.address,
     ...(answers.tproxyPort && { tproxyPort: answers.tproxyPort }),

@@ -104,7 +104,7 @@ export const PEERS: Group = {
     {
       name: 'peers invite',
       changes: true,
-      summary: 'Create an invitation that lets one host join.',
+      summary: 'Create an invitation for one host, or for an image of many.',
       description:
         "Prints an invitation token. On the new host, pass the token to 'arctic setup --join'. Setup " +
         'then fetches the license from this member, so the new host must be able to reach this member. ' +
@@ -113,7 +113,18 @@ export const PEERS: Group = {
         'role with --role or it inherits a role through --replace. If the sites of the cluster are connected, ' +
         'the new host becomes a limited member by default, and may create its own site unless you give --reach.',
       flags: [
-        { name: 'expires', type: 'text', value: 'TIME', summary: 'Lifetime (default 24h, at most 30d).' },
+        {
+          name: 'expires',
+          type: 'text',
+          value: 'TIME',
+          summary: 'Lifetime (default 24h, at most 30d, or 365d with --uses).',
+        },
+        {
+          name: 'uses',
+          type: 'integer',
+          value: 'N',
+          summary: "Share the token among N hosts. Each one gets nothing until you run 'arctic peers admit'.",
+        },
         {
           name: 'site',
           type: 'text',
@@ -127,6 +138,7 @@ export const PEERS: Group = {
       ],
       examples: [
         { line: 'arctic peers invite --expires 1h', says: 'print the command for the next host' },
+        { line: 'arctic peers invite --uses 20 --expires 90d', says: 'one token for the image of 20 shops' },
         { line: 'arctic peers invite --role limited --reach 10.2.0.0/16', says: 'invite a branch' },
         {
           line: 'arctic peers invite --replace paris',
@@ -135,6 +147,41 @@ export const PEERS: Group = {
       ],
       json: { api: 'NewInvitation' },
       load: async () => (await import('../commands/invitations.ts')).invite,
+    },
+    {
+      name: 'peers waiting',
+      summary: 'List the hosts that wait for admission.',
+      description:
+        "Lists the hosts that have a token of 'arctic peers invite --uses' from this member. This member sees each address. " +
+        'A host states its name, MAC and LAN itself, and anybody with the token can state any.',
+      examples: [{ line: 'arctic peers waiting', says: 'the hosts that have asked in the last 30 seconds' }],
+      json: { api: 'WaitingHost', list: true },
+      load: async () => (await import('../commands/waiting-hosts.ts')).list,
+    },
+    {
+      name: 'peers admit',
+      changes: true,
+      summary: 'Admit a waiting host as a gateway of a site.',
+      description:
+        'The host joins within seconds, and is named after the site. If a gateway of the site does not respond, the command asks ' +
+        'whether the host replaces it. At a site with a shared address, the host can also be the second gateway.',
+      args: [
+        { name: 'HOST', required: true, summary: "ID, address, MAC or name from 'arctic peers waiting'." },
+      ],
+      flags: [
+        {
+          name: 'site',
+          type: 'text',
+          value: 'SITE',
+          required: true,
+          summary: 'The site of the host.',
+          completes: 'site',
+        },
+        { ...REPLACE, summary: 'Remove this gateway of the site, and put the host in its place.' },
+      ],
+      examples: [{ line: 'arctic peers admit 3fa85f64 --site shop17', says: 'a new shop, or its spare' }],
+      json: { api: 'Invitation' },
+      load: async () => (await import('../commands/waiting-hosts.ts')).admit,
     },
     {
       name: 'peers invitations',
@@ -146,7 +193,7 @@ export const PEERS: Group = {
     {
       name: 'peers uninvite',
       changes: true,
-      summary: 'Revoke an unused invitation.',
+      summary: 'Revoke an invitation that is unused or shared.',
       args: [{ name: 'INVITATION', required: true, summary: "Id from 'arctic peers invitations'." }],
       examples: [
         { line: 'arctic peers uninvite inv_01JD0000000000000000000000', says: 'revoke a leaked token' },

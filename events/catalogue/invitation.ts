@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { EventIdField, PeerIdField } from './fields.ts';
+import { CidrField, EventIdField, InvitationIdField, PeerIdField, SiteIdField } from './fields.ts';
 
 const strict = { additionalProperties: false } as const;
 
@@ -24,3 +24,32 @@ export const InvitationRevoked = Type.Object({}, strict);
 
 /** Written beside `invitation.created`. The admission then also replaces that peer. */
 export const InvitationReplaces = Type.Object({ peer_id: PeerIdField }, strict);
+
+export const MAX_USES = 10_000;
+export const UsesField = Type.Integer({ minimum: 1, maximum: MAX_USES });
+
+/** Written beside `invitation.created`. The invitation then admits nobody itself: its hosts wait until an operator admits them. */
+export const InvitationShared = Type.Object({ uses: UsesField }, strict);
+
+export const MAX_HOST_ITEMS = 4;
+
+/** What a waiting host says about itself. Nothing proves it, so the patterns leave no room for a sentence or a control character. */
+export const HostClaims = {
+  name: Type.String({ pattern: '^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$' }),
+  macs: Type.Array(Type.String({ pattern: '^([0-9a-f]{2}:){5}[0-9a-f]{2}$' }), { maxItems: MAX_HOST_ITEMS }),
+  lans: Type.Array(Type.With(CidrField, { pattern: '^[0-9a-f.:]+/[0-9]{1,3}$' }), {
+    maxItems: MAX_HOST_ITEMS,
+  }),
+};
+
+/** Written beside the `invitation.created` whose secret only that host has. */
+export const InvitationHostAdmitted = Type.Object(
+  {
+    shared_id: InvitationIdField,
+    site_id: SiteIdField,
+    /** The IP address that the member saw. */
+    address: Type.String({ maxLength: 100 }),
+    ...HostClaims,
+  },
+  strict,
+);

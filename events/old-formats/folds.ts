@@ -75,6 +75,8 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
     [
       'network.released',
       'token.revoked',
+      'invitation.shared',
+      'invitation.host_admitted',
       'service.connection_set',
       'site.services_retired',
       'site.networks_declared',

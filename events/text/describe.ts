@@ -166,6 +166,9 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
     `invitation ${entity} may overlap the networks of ${d.covers.map((id) => name(id)).join(', ')}`,
   'invitation.site_allowed': (d, entity, name) =>
     `invitation ${entity} admits a gateway of ${siteText(d.site_id, name) ?? 'a new site'}`,
+  'invitation.shared': (d, entity) => `invitation ${entity} lets ${count(d.uses, 'host')} wait for admission`,
+  'invitation.host_admitted': (d, _, name) =>
+    `host ${d.name} (${[d.address, ...d.macs.slice(0, 1)].join(', ')}) admitted to site ${name(d.site_id)}`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,

@@ -3,7 +3,10 @@ import type { ClientId, EventId, PeerId } from '../../src/vocabulary/brand.ts';
 import type { AdmissionView, InvitationView } from '../views.ts';
 
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;
-type Terms = Pick<InvitationView, 'reach' | 'replaces' | 'client_networks' | 'covers' | 'site_id'>;
+type Terms = Pick<
+  InvitationView,
+  'reach' | 'replaces' | 'client_networks' | 'covers' | 'site_id' | 'uses' | 'shared_id'
+>;
 type Dump = [EventId[], string[], Created[], [string, PeerId][], string[], [string, Terms][]];
 
 /** The data of these events are terms of an invitation. */
@@ -12,6 +15,7 @@ const SETS_TERMS = [
   'invitation.client_networks_set',
   'invitation.overlaps_confirmed',
   'invitation.site_allowed',
+  'invitation.shared',
 ];
 
 /** Whether the cluster requires invitations, and the invitations. All sets only grow, so the order of events does not matter. */
@@ -54,6 +58,8 @@ export class Admission {
       this.#terms.set(id, { ...this.#terms.get(id), ...(event.data as Terms) });
     else if (event.type === 'invitation.replaces')
       this.#terms.set(id, { ...this.#terms.get(id), replaces: event.data.peer_id as PeerId });
+    else if (event.type === 'invitation.host_admitted')
+      this.#terms.set(id, { ...this.#terms.get(id), shared_id: event.data.shared_id });
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }

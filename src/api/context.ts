@@ -27,6 +27,7 @@ import { expectedOf, fenceOf, givenReason, idempotencyOf } from './http/precondi
 import type { HeldBytes } from './limits/held-bytes.ts';
 import type { AskPast } from './past/questions.ts';
 import type { ApiDeps, ApiOptions } from './ports.ts';
+import type { WaitingHosts } from './waiting-hosts.ts';
 
 /** Who sent a request, settled before its body is read. */
 export interface Caller {
@@ -80,6 +81,7 @@ export interface ApiContext extends ApiDeps {
   /** One bound for all that arrives of senders who have proved nothing yet. */
   readonly heldBytes: HeldBytes;
   readonly seriesLimit: SeriesLimit;
+  readonly waitingHosts: WaitingHosts;
 }
 
 /** All that the questions about the past need. A copied database has it too (offline.ts). */

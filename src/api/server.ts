@@ -78,6 +78,7 @@ import { timelineEndpoints } from './timeline/endpoints.ts';
 import { deviationFacts } from './traffic/deviations.ts';
 import { measurementEndpoints } from './traffic/measurements.ts';
 import { trafficEndpoints } from './traffic/traffic.ts';
+import { createWaitingHosts } from './waiting-hosts.ts';
 
 /** Is there when the kernel has IPv6 (proc_pid_net(5)). */
 const IPV6_ADDRESSES = '/proc/net/if_inet6';
@@ -137,6 +138,7 @@ export function createApi(options: ApiOptions, deps: ApiDeps & { readonly listen
     refusals: createRefusals({ clock, log, logger }),
     heldBytes: createHeldBytes(),
     seriesLimit: createSeriesLimit(clock),
+    waitingHosts: createWaitingHosts(identity.peerId, { views, clock }),
   };
   const rows = createEventRows(context);
   const streams = createEventStreams({ log, rows, clock, logger });

@@ -81,13 +81,16 @@ export function decideRevokeInvitation(views: Views, id: string, context: Decisi
   return { events: revoked ? [] : [{ type: 'invitation.revoked', entity: id, data: {} }], result: null };
 }
 
+export const SHARED_REFUSAL =
+  "the invitation is shared by many hosts, and works only as 'arctic setup --join TOKEN' of v2.0 or later";
+
 const UNUSABLE = { used: 'was already used', revoked: 'was revoked', expired: 'has expired' } as const;
 
 /** Only its issuer accepts an invitation. */
-const issuedBy = (views: Views, issuer: PeerId, secretHash: string): InvitationView | undefined =>
+export const issuedBy = (views: Views, issuer: PeerId, secretHash: string): InvitationView | undefined =>
   views.admission().invitations.find((one) => one.issuer === issuer && one.secret_hash === secretHash);
 
-/** The invitation that entitles its holder to the license. CONFLICT tells a host that it may have joined already. */
+/** The invitation that entitles its holder to the license, or if it is shared, to wait. CONFLICT tells a host that it may have joined already. */
 export function requireValidInvitation(
   views: Views,
   secretHash: string,
@@ -98,6 +101,8 @@ export function requireValidInvitation(
   if (invitation === undefined) throw new ArcticError('FORBIDDEN', `the invitation is unknown; ${remedy}`);
   const state = invitationState(views, invitation, now);
   if (state === 'valid') return invitation;
+  if (state === 'used' && invitation.uses !== undefined)
+    throw new ArcticError('FORBIDDEN', `the invitation has no use left; ${remedy}`);
   throw new ArcticError(
     state === 'used' ? 'CONFLICT' : 'FORBIDDEN',
     `the invitation ${UNUSABLE[state]}; ${remedy}`,
@@ -116,6 +121,7 @@ export function decideUseInvitation(
 ): Decision<InvitationView> {
   const invitation = issuedBy(views, context.localPeer, secretHash);
   if (invitation === undefined) throw notInvited('the invitation is unknown');
+  if (invitation.uses !== undefined) throw notInvited(SHARED_REFUSAL);
   const state = invitationState(views, invitation, context.now);
   if (state !== 'valid') throw notInvited(`invitation ${invitation.id} ${UNUSABLE[state]}`);
   const used: AnyNewEvent = { type: 'invitation.used', entity: invitation.id, data: { peer_id: peer } };

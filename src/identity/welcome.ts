@@ -20,6 +20,23 @@ export interface SignedKey {
 export interface SealedSecret {
   readonly exchange_key: string;
   readonly sealed: string;
+  /** A sealed `HostReport`. */
+  readonly host?: string | undefined;
+}
+
+/** What a host with a shared invitation says about itself. */
+export interface HostReport {
+  /** Of the secret that the host has made for itself. */
+  readonly secret_hash: string;
+  readonly name: string;
+  readonly macs: readonly string[];
+  readonly lans: readonly string[];
+}
+
+/** All that the holder of a shared invitation is told. Once it is admitted, its own secret is an invitation. */
+export interface Ticket {
+  readonly host_id: string;
+  readonly is_admitted: boolean;
 }
 
 /** Present if the invitation lets the host become a gateway. */
@@ -56,6 +73,8 @@ export interface Welcome {
   readonly sites?: SiteOffer | undefined;
   /** The name of the peer whose place the host takes. */
   readonly replaces?: string | undefined;
+  /** The name for an admitted host, because all hosts of an image have one host name. */
+  readonly host_name?: string | undefined;
 }
 
 const NONCE = 12;
@@ -112,14 +131,18 @@ export function createWelcomeDesk(identity: Identity, random: Random) {
         const keys = keysOf(own, bytesOf(request.exchange_key), 'member');
         return {
           secret: open(keys.request, request.sealed),
-          seal: (welcome: Welcome) => seal(keys.answer, JSON.stringify(welcome), random),
+          host:
+            request.host === undefined
+              ? undefined
+              : (JSON.parse(open(keys.request, request.host)) as unknown),
+          seal: (answer: Welcome | Ticket) => seal(keys.answer, JSON.stringify(answer), random),
         };
       }),
   };
 }
 
 /** The new host's side. Undefined unless the member that the invitation pins has signed the key. */
-export const askForWelcome = (secret: string, key: SignedKey, random: Random) =>
+export const askForWelcome = (secret: string, key: SignedKey, random: Random, host?: HostReport) =>
   unlessForged(() => {
     const [signer, remote] = [bytesOf(key.public_key), bytesOf(key.exchange_key)];
     if (!isIssuedBy(secret, signer) || !verifyPortable(signer, signedBytes(remote), bytesOf(key.signature)))
@@ -129,10 +152,11 @@ export const askForWelcome = (secret: string, key: SignedKey, random: Random) =>
     const request: SealedSecret = {
       exchange_key: base64(own.publicKey),
       sealed: seal(keys.request, secret, random),
+      ...(host && { host: seal(keys.request, JSON.stringify(host), random) }),
     };
     return {
       request,
       /** Undefined unless that member sealed it. */
-      open: (sealed: string) => unlessForged((): Welcome => JSON.parse(open(keys.answer, sealed))),
+      open: (sealed: string) => unlessForged((): Welcome | Ticket => JSON.parse(open(keys.answer, sealed))),
     };
   });

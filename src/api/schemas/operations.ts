@@ -21,7 +21,14 @@ import { EventList, EventWithOutcome } from './events.ts';
 import { listOf } from './fields.ts';
 import { Health, LogLevelAnswer, MetricsTargets, Readiness } from './health.ts';
 import { Hubs } from './hubs.ts';
-import { Admission, Invitation, NewInvitation, SealedWelcome, WelcomeKey } from './invitations.ts';
+import {
+  Admission,
+  Invitation,
+  NewInvitation,
+  SealedWelcome,
+  WaitingHost,
+  WelcomeKey,
+} from './invitations.ts';
 import { BootstrapAnswer, License } from './license.ts';
 import { LineTest } from './line-test.ts';
 import { ClientsNow, Measurement, Usage } from './measurements.ts';
@@ -236,7 +243,7 @@ export const OPERATIONS = {
   },
   'POST /v1/invitations': {
     id: 'createInvitation',
-    summary: 'Invite one host',
+    summary: 'Invite one host, or share an invitation among many',
     scope: 'peers.write',
     answers: { 201: NewInvitation },
   },
@@ -245,6 +252,18 @@ export const OPERATIONS = {
     summary: 'Revoke an invitation',
     scope: 'peers.write',
     answers: { 200: Invitation },
+  },
+  'GET /v1/waiting-hosts': {
+    id: 'listWaitingHosts',
+    summary: 'List the hosts that wait at this member for admission',
+    scope: 'peers.read',
+    answers: { 200: Type.Object({ hosts: Type.Array(WaitingHost) }, { additionalProperties: false }) },
+  },
+  'POST /v1/waiting-hosts/:id/admit': {
+    id: 'admitHost',
+    summary: 'Admit a waiting host as a gateway of a site',
+    scope: 'peers.write',
+    answers: { 201: Invitation },
   },
   'GET /v1/welcome': {
     id: 'getWelcomeKey',

@@ -6,6 +6,7 @@ import { HealthCondition, RemedyStep } from './cluster.ts';
 import { RepairedFields } from './drift.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { ClusterIncident, Incidents, Missing, Story } from './incidents.ts';
+import { WaitingHost } from './invitations.ts';
 import { UplinkHealth } from './paths.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { SiteStates } from './site-states.ts';
@@ -121,6 +122,11 @@ export const ClusterState = Type.Object(
     problems: Type.Array(Problem, {
       description: 'The incidents, worst first. The outages of many sites are one item.',
     }),
+    waiting_hosts: Type.Optional(
+      Type.Array(WaitingHost, {
+        description: 'The hosts that wait at the queried member for admission, if there are any.',
+      }),
+    ),
     missing: Missing,
     story: Story,
     repairs: Type.Array(

@@ -61,11 +61,13 @@ export function stateEndpoints(app: App, context: ApiContext): void {
     const state = sees.peers ? found : { ...found, ...WITHOUT_PEERS };
     const hasSite = state.members.some(({ is_local, site_id }) => is_local && site_id !== null);
     const note = hasSite || query.at !== undefined ? '' : ' This host is in no site.';
+    const waiting_hosts = sees.peers && query.at === undefined ? context.waitingHosts.list() : [];
     return {
       ...{ peer_id: identity.peerId, time: at.time, version: options.version },
       license_state: licenseResource(context).state,
       summary: state.sites ? connectedText(state.sites, query.at !== undefined) + note : null,
       ...state,
+      ...(waiting_hosts.length > 0 && { waiting_hosts }),
       ...(!details && { story: undefined }),
       ...(!sees.services && { services: null }),
       ...(!sees.history && { repairs: [], repair_count: 0 }),

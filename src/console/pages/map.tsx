@@ -12,6 +12,7 @@ import { linesBetween, nodesFound, nodesOf } from '../sites/nodes.ts';
 import { Legend, Picture } from '../sites/picture.tsx';
 import { starHeight } from '../sites/star.ts';
 import { SiteTable } from '../sites/table.tsx';
+import { WaitingHosts } from '../waiting-hosts.tsx';
 
 function countsOf({ sites, services }: Network, { services: visible }: State): string {
   const routes = services.reduce((sum, one) => sum + one.route_count, 0);
@@ -35,6 +36,7 @@ export function MapPage({ network }: { readonly network: Network }) {
   return (
     <div class="map-page" aria-busy={stale}>
       {!showsSites && <IllHosts members={state.members} />}
+      {showsSites && state.waiting_hosts && <WaitingHosts hosts={state.waiting_hosts} />}
       <section class="card map" aria-label="Map">
         <p class="heading">
           <Badge tone={place.at ? 'past' : 'up'}>{place.at ? zone.text(network.time) : 'Live'}</Badge>
