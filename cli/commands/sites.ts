@@ -21,6 +21,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { siteDeletionNotes, ungroupedNotes } from '../text/access-changes.ts';
+import { revokedLine, warnOfKept } from './replace.ts';
 import { noteHiddenStandby } from './site-links.ts';
 
 type Sites = Answer<'GET /v1/sites'>;
@@ -278,6 +279,24 @@ export const remove: Run = async (context, input) => {
         `Note: ${peer.name} is still a member. To remove it, run: arctic peers delete ${shellWord(peer.name)}`,
       ),
     );
+  return EXIT.success;
+};
+
+export const close: Run = async (context, input) => {
+  const client = await context.client();
+  const site = await findSite(client, input.arg(0));
+  const { id, name, gateways } = site;
+  const hosts = gateways.map((one) => one.name).join(' and ');
+  const question = printable(`Delete site ${name}${hosts && `, and remove ${hosts} from the cluster`}?`);
+  const change = { method: 'POST', path: `/v1/sites/${id}/close`, question } as const;
+  if (!(await mayChange(context, input, client, change))) return EXIT.success;
+  const rules = await accessRulesOf(client);
+  const closed = await client.post(change.path, {});
+  const text = `Site ${name} closed${hosts && `, and ${hosts} removed from the cluster`}.`;
+  await context.output.either(closed, () => `${printable(text)}\n${revokedLine(closed)}`);
+  warnOfKept(context, closed);
+  for (const note of siteDeletionNotes(site, rules, await accessRulesOf(client)))
+    context.terminal.note(printable(note));
   return EXIT.success;
 };
 

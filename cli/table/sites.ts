@@ -149,9 +149,22 @@ export const SITES: Group = {
       summary: 'Delete a site, with its connections and all routes to it.',
       args: [SITE],
       flags: [DRY_RUN],
-      examples: [{ line: 'arctic sites delete paris', says: 'the office has closed' }],
+      examples: [{ line: 'arctic sites delete paris', says: 'its gateway stays a member' }],
       json: orDryRun({ schema: 'DELETED_SITE' }),
       load: async () => (await commands()).remove,
+    },
+    {
+      name: 'sites close',
+      changes: true,
+      summary: 'Delete a site, and remove its gateways from the cluster.',
+      description:
+        "Does the work of 'arctic sites delete' and 'arctic peers delete' in one change, and revokes the open invitations to the site. " +
+        "The site's networks stay blocked until another site has them, or you release them.",
+      args: [SITE],
+      flags: [DRY_RUN],
+      examples: [{ line: 'arctic sites close paris', says: 'the office has closed' }],
+      json: orDryRun({ api: 'ClosedSite' }),
+      load: async () => (await commands()).close,
     },
     {
       name: 'sites keepalived',

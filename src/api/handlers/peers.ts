@@ -6,6 +6,7 @@ import type { PeerView } from '../../../projections/views.ts';
 import { requireAddTerms, vacated } from '../../commands/admission-terms.ts';
 import type { AdmissionTerms } from '../../commands/contract.ts';
 import type { Withdrawal } from '../../commands/credentials.ts';
+import type { DecisionContext } from '../../commands/decision.ts';
 import type { CommandRequest } from '../../commands/execute.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { endpointsAfterMove } from '../../commands/move.ts';
@@ -23,7 +24,7 @@ import { decideRepeats, restrictionsIn } from '../../commands/repeats.ts';
 import { decideReplacePeer } from '../../commands/replace.ts';
 import { covers } from '../../commands/scopes.ts';
 import { carrySettingsOver } from '../../commands/sites/connections.ts';
-import { transactionOn } from '../../commands/staged-views.ts';
+import { type Transaction, transactionOn } from '../../commands/staged-views.ts';
 import { atOnce } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
@@ -45,7 +46,11 @@ import { lineOf } from '../traffic/traffic.ts';
 
 const ListQuery = Type.Object({ ...PagingQuery }, { additionalProperties: false });
 
-const removal = (id: PeerId, events: readonly AnyEvent[], withdrawal: Withdrawal | undefined) => ({
+export const removal = <Id extends string>(
+  id: Id,
+  events: readonly AnyEvent[],
+  withdrawal: Withdrawal | undefined,
+) => ({
   deleted: id,
   revoked_credentials: events.filter(({ type }) => type === 'credential.revoked').map(({ entity }) => entity),
   kept_credential: withdrawal?.kept ?? null,
@@ -60,7 +65,24 @@ export function requireReplaceScope({ scopes }: Caller): void {
 }
 
 /** A stolen host can delay its removal by so long, ms. */
-const LAST_COPY_MS = 1_500;
+export const LAST_COPY_MS = 1_500;
+
+export function removePeer(
+  context: ApiContext,
+  { views, add }: Transaction,
+  id: PeerId,
+  at: DecisionContext,
+): Withdrawal {
+  const { log } = context;
+  const held = log.versionVector()[id] ?? 0;
+  const { events, result } = decideRemovePeer(views, id, held, at, disputing(context, id).length > 0);
+  // A published fork has voided the peer's later events, also those that took a right away.
+  const { forked_at: from } = requirePeer(views, id);
+  const voided =
+    from === undefined ? [] : log.chain(id, 'config', from, held).map(log.check).filter(isChecked);
+  atOnce(add([...events, ...decideRepeats(views, restrictionsIn(voided), at)]));
+  return result;
+}
 
 export function peerEndpoints(app: App, context: ApiContext): void {
   const { views, executor, log, peerSide } = context;
@@ -199,16 +221,10 @@ export function peerEndpoints(app: App, context: ApiContext): void {
   app.delete('/v1/peers/:id', { schema: { params: PeerParams }, preHandler: copyFirst }, (request) => {
     const id = request.params.id as PeerId;
     const { events, result } = executor.execute(commandOf(request, id), (now, at) => {
-      const held = log.versionVector()[id] ?? 0;
-      const decision = decideRemovePeer(now, id, held, at, disputing(context, id).length > 0);
-      // A published fork has voided the peer's later events, also those that took a right away.
-      const { forked_at: from } = requirePeer(now, id);
-      const voided =
-        from === undefined ? [] : log.chain(id, 'config', from, held).map(log.check).filter(isChecked);
       const transaction = transactionOn(now);
-      atOnce(transaction.add([...decision.events, ...decideRepeats(now, restrictionsIn(voided), at)]));
+      const result = removePeer(context, transaction, id, at);
       atOnce(carrySettingsOver(transaction, at));
-      return { ...decision, events: transaction.events };
+      return { events: transaction.events, result };
     });
     return removal(id, events, result);
   });

@@ -5,15 +5,16 @@ import { networksEverNamed } from '../../../projections/history/named-networks.t
 import { formerNetworks } from '../../../projections/sites/blocked.ts';
 import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
 import { isToInternet } from '../../../projections/sites/table.ts';
-import type { SiteView, Views } from '../../../projections/views.ts';
+import type { InvitationView, SiteView, Views } from '../../../projections/views.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
+import { revokeInvitations } from '../../commands/invitation-state.ts';
 import { releaseEvents } from '../../commands/sites/blocked.ts';
 import { changingSites } from '../../commands/sites/connections.ts';
 import { unusedGrant } from '../../commands/sites/grant.ts';
 import { joinSite } from '../../commands/sites/join.ts';
 import { namedLayoutEvents, setLayout } from '../../commands/sites/layout.ts';
-import { requireSite } from '../../commands/sites/lookup.ts';
+import { invalid, requireSite } from '../../commands/sites/lookup.ts';
 import { renameParts } from '../../commands/sites/rename.ts';
 import { setLink } from '../../commands/sites/second-paths.ts';
 import { decideSharedAddress } from '../../commands/sites/shared-address.ts';
@@ -38,6 +39,7 @@ import {
 } from '../schemas/sites.ts';
 import { blockedGateways, type WhyClosed } from '../state/blocked-gateways.ts';
 import { servicesNow } from '../verdicts.ts';
+import { LAST_COPY_MS, removal, removePeer } from './peers.ts';
 
 /** @param whyClosed by default no gateway's report is read */
 export function sitePresenter(
@@ -184,6 +186,29 @@ export function siteEndpoints(app: App, context: ApiContext): void {
       namedIn: (after, id) => namedSiteEvents(after, id, request.body),
     });
     return shown(request.params.id);
+  });
+
+  app.post('/v1/sites/:id/close', { schema: { params: SiteParams } }, async (request) => {
+    const { id } = request.params;
+    await Promise.all(
+      (views.sites().get(id)?.gateways ?? []).map((peer) => context.peerSide.copy(peer, LAST_COPY_MS)),
+    );
+    const { events, result } = await change(request, function* (transaction, at) {
+      const { name, gateways } = requireSite(transaction.views, id);
+      if (gateways.includes(at.localPeer))
+        throw invalid(
+          '',
+          `cannot close site ${name}: this host is its gateway. Run the command on another full member.`,
+        );
+      yield* deleteSite(transaction, id, at);
+      // A replacement would otherwise still join, as a member without a site.
+      const isForSite = ({ site_id, replaces }: InvitationView) =>
+        site_id === id || gateways.some((peer) => peer === replaces);
+      yield* transaction.add(revokeInvitations(transaction.views, at.now, isForSite));
+      return gateways.map((peer) => removePeer(context, transaction, peer, at)).find(({ kept }) => kept);
+    });
+    const removed_peers = events.flatMap(({ type, entity }) => (type === 'peer.removed' ? entity : []));
+    return { ...removal(id, events, result), removed_peers };
   });
 
   app.delete('/v1/sites/:id', { schema: { params: SiteParams } }, async (request, reply) => {

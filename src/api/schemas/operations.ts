@@ -36,7 +36,15 @@ import { ClusterHistory } from './members.ts';
 import { ConsoleLink, KeySet, ServerMetadata, TokenAnswer } from './oauth.ts';
 import type { Operation } from './operation.ts';
 import { ClusterPast, FlowHistory, HostRecord, Outline } from './past.ts';
-import { MergePreview, Peer, PeerWithLine, RemovedPeer, ReplacedPeer, TriedHint } from './peers.ts';
+import {
+  ClosedSite,
+  MergePreview,
+  Peer,
+  PeerWithLine,
+  RemovedPeer,
+  ReplacedPeer,
+  TriedHint,
+} from './peers.ts';
 import { Activity, Found, History, Problems, Which } from './questions.ts';
 import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
@@ -370,6 +378,14 @@ export const OPERATIONS = {
     lane: 'change',
     scope: 'peers.write',
     answers: { 200: Site },
+  },
+  'POST /v1/sites/:id/close': {
+    id: 'closeSite',
+    summary: 'Delete a site, and remove its gateways from the cluster',
+    dryRun: true,
+    lane: 'change',
+    scope: 'peers.write',
+    answers: { 200: ClosedSite },
   },
   'DELETE /v1/sites/:id': {
     id: 'deleteSite',

@@ -272,3 +272,7 @@ export const UpdatePeerBody = Type.Object(
   },
   { ...strict, minProperties: 1 },
 );
+export const ClosedSite = Type.Object(
+  { ...RemovedPeer.properties, deleted: SiteIdField, removed_peers: Type.Array(PeerIdField) },
+  strict,
+);

@@ -143,7 +143,7 @@ t.test('replace a stolen gateway', LIMIT, async (t) => {
 });
 
 t.test('close a site, and give an auditor the report', LIMIT, async (t) => {
-  await follow('sites.md', 'Add or remove a site', { 'peers delete rome': 'peers delete spare' });
+  await follow('sites.md', 'Add or remove a site');
   t.equal(await siteNamed('rome'), undefined);
   await isDenied('10.91.5.2');
   t.match((await run('hq', 'arctic history')).stdout, 'site rome deleted');
