@@ -55,7 +55,8 @@ function sharedInstructions(
 ): string {
   const text =
     `It works for ${uses === 1 ? 'one host' : `${uses} hosts`}, until ${showTime(invitation, 'expires_at')}. ` +
-    "Each host waits until you run 'arctic peers admit HOST --site SITE' on this member. Run this command on each host, as root:";
+    "Each host waits until you run 'arctic peers admit HOST --site SITE' on this member. " +
+    'Put the token into /etc/arctic/join.token of an image with the package, or run this command on each host, as root:';
   return `${fold(text, width)}\n\n${joinCommand(invitation.token, columns)}\n`;
 }
 

@@ -1,6 +1,5 @@
 import { homedir, hostname } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SETTING_NAMES } from '../../src/settings.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Peer } from '../answers.ts';
@@ -17,13 +16,10 @@ import { untilJoined } from '../members/joining.ts';
 import { fold } from '../output/output.ts';
 import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
-import { parseJoin } from '../parse/invitation.ts';
-import { awaitAdmission } from '../setup/admission.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, DEFAULT_ANSWERS, interruptibly, withWayBack } from '../setup/ask.ts';
 import { clusterYaml, commandsText, equivalentCommands, siteCommands } from '../setup/by-hand.ts';
 import {
-  answers as agentAnswers,
   announceAddress,
   closeCluster,
   installHost,
@@ -32,8 +28,6 @@ import {
   nameApart,
   peersOf,
   readSites,
-  standingInLog,
-  standingOf,
   startAgent,
 } from '../setup/carry-out.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
@@ -41,13 +35,12 @@ import { finish, rootKeyNotice } from '../setup/ending.ts';
 import { checkFirewallFlags, findIsolatedLans, openFirewall, withFirewall } from '../setup/firewall.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { chooseForwardRules } from '../setup/forward-rules.ts';
-import { checkHost } from '../setup/host-check.ts';
-import { createClaimsReader } from '../setup/host-report.ts';
 import { agreeOnHost } from '../setup/interview.ts';
 import { localLansOf } from '../setup/lans.ts';
 import { trustIssuers } from '../setup/license.ts';
 import { type Meeting, meetMember, type Target, withoutCredentials } from '../setup/member.ts';
 import { findOutcome } from '../setup/outcome.ts';
+import { prepareJoin } from '../setup/prepare-join.ts';
 import { askService, oneWayService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
 import { forgetState, readState, writeState } from '../setup/state.ts';
@@ -87,25 +80,14 @@ async function joinText({ terminal }: Context, input: Input, attended: boolean):
   return readTokenFile(terminal, path);
 }
 
-/** A host that boots with its token in a file may be up before its line is. */
-const LINE_TIMEOUT_MS = 120_000;
-
-async function readHost(context: Context) {
-  const probe = await context.clientFor(urlHere(readAgentSettings(context.env).settings));
-  const running = await agentAnswers(probe);
-  const host = await checkHost(context, running);
-  const standing = await (running ? standingOf(probe) : standingInLog(host.settings.dataDir));
-  return { ...host, running, standing };
-}
-
 async function lookAround(context: Context, input: Input): Promise<World> {
   const attended = !input.flag('yes') && !input.flag('unattended');
   if (attended && !context.terminal.canAsk)
     throw usageFailure(
       'interactive setup needs a terminal; without one, add --unattended and give the settings as flags.',
     );
-  let given = await joinText(context, input, attended);
-  let host = await readHost(context);
+  const token = await joinText(context, input, attended);
+  const unit = chooseUnit(input);
   const meetings = new Map<string, Promise<Meeting>>();
   function meet(target: Target, again = false): Promise<Meeting> {
     const key = `${target.secret}@${target.address}`;
@@ -115,34 +97,8 @@ async function lookAround(context: Context, input: Input): Promise<World> {
     meetings.set(key, meeting);
     return meeting;
   }
-
-  const { address, secret } = parseJoin(given ?? '') ?? {};
-  if (address && secret && (host.standing === undefined || host.standing.others === 0)) {
-    const note = (text: string) => context.terminal.note(fold(printable(text), context.output.width));
-    const isFromFile = !attended && (input.text('join-file') ?? '-') !== '-';
-    let hasWaited = false;
-    const own = await awaitAdmission(
-      {
-        ...{ address, secret, path: join(host.settings.configDir, 'admitted.token') },
-        lineTimeoutMs: isFromFile ? LINE_TIMEOUT_MS : 0,
-        isBootstrapped: host.standing !== undefined,
-      },
-      {
-        clock: context.clock,
-        sleep,
-        meet: (target) => meet(target, true),
-        readClaims: createClaimsReader(),
-        note(text) {
-          hasWaited = true;
-          note(text);
-        },
-        onAdmitted: async () => {},
-      },
-    );
-    given = `${own}@${address}`;
-    // The host's interfaces may have got their addresses meanwhile.
-    if (hasWaited) host = await readHost(context);
-  }
+  const file = attended ? undefined : input.text('join-file');
+  const { host, given } = await prepareJoin(context, { token, file, unit, meet });
   const asker = attended ? await createAsker(context.output) : undefined;
   return {
     ...host,
@@ -153,7 +109,7 @@ async function lookAround(context: Context, input: Input): Promise<World> {
     hostName: hostname().split('.')[0]?.slice(0, 63) || 'peer',
     rootDirectory: join(context.env['HOME'] || homedir(), 'arctic-root'),
     now: context.clock.now(),
-    unit: chooseUnit(input),
+    unit,
     isolatedLans: (networks, parent) => findIsolatedLans(host.settings, parent, networks),
     meet,
   };

@@ -1,8 +1,9 @@
-/** The way out for a host that was bootstrapped with the wrong license: it begins again with an empty event log. */
+/** A host begins again with a new key and an empty event log, because it has the wrong license or came from an image. */
 
-import { existsSync, mkdirSync, readFileSync, renameSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { accountOver } from '../../events/log/owner.ts';
+import { ownCertificatePaths } from '../../src/identity/own-certificate.ts';
 import { configurationFailure } from '../failure.ts';
 import type { Work } from './answers.ts';
 import { backgroundLog, untilTrue } from './background.ts';
@@ -32,14 +33,45 @@ export async function stopBackgroundAgent(dataDir: string): Promise<void> {
   await untilTrue('the agent does not stop', STOP_LIMIT_MS, async () => backgroundAgent(dataDir) !== pid);
 }
 
-/** Stops the agent, and moves its log and key to a directory beside them. */
-export async function setLogAside({ context, dataDir, configDir, unit, did }: Work): Promise<void> {
+type Host = Pick<Work, 'context' | 'dataDir' | 'configDir' | 'unit' | 'did'>;
+
+/** False if neither setup nor systemd has started an agent. */
+async function stopAgent({ dataDir, unit }: Host): Promise<boolean> {
   if (backgroundAgent(dataDir) !== undefined) await stopBackgroundAgent(dataDir);
   else if (unit && (await unitIsActive())) await systemctl('stop', UNIT_NAME);
-  else
+  else return false;
+  return true;
+}
+
+/** Stops the agent, and moves its log and key to a directory beside them. */
+export async function setLogAside(host: Host): Promise<void> {
+  if (!(await stopAgent(host)))
     throw configurationFailure(
-      `setup did not start this agent and cannot stop it. Stop the agent yourself, move the files ${join(dataDir, 'arctic.db')}* to another directory, and run setup again.`,
+      `setup did not start this agent and cannot stop it. Stop the agent yourself, move the files ${join(host.dataDir, 'arctic.db')}* to another directory, and run setup again.`,
     );
+  host.did(`moved the event log of this host's own cluster to ${await moveLog(host)}`);
+}
+
+/**
+ * An agent that ran while an image was built has left its keys in every clone. The host has no peers, so nobody knows those keys.
+ * An agent that somebody has started by hand keeps them.
+ */
+export async function renewKeys(
+  host: Host,
+  state: Readonly<Record<'isRunning' | 'isBootstrapped' | 'hasOwnCertificate', boolean>>,
+): Promise<void> {
+  if (!existsSync(join(host.dataDir, 'peer.key')) || (state.isRunning && !(await stopAgent(host)))) return;
+  if (state.hasOwnCertificate)
+    for (const path of Object.values(ownCertificatePaths(host.configDir))) rmSync(path, { force: true });
+  const aside = await moveLog(host);
+  if (!state.isBootstrapped) rmSync(aside, { recursive: true });
+  host.did(
+    `discarded the keys that this host may share with its clones${state.isBootstrapped ? `, and moved its event log to ${aside}` : ''}`,
+  );
+}
+
+/** Gives the directory that has the log and the key now. */
+async function moveLog({ context, dataDir, configDir }: Host): Promise<string> {
   const { lockLog } = await import('../../events/log/lock.ts');
   (await import('../../src/identity/take-back.ts')).takeBack({ dataDir, configDir });
   const lock = lockLog(join(dataDir, 'arctic.db'));
@@ -53,5 +85,5 @@ export async function setLogAside({ context, dataDir, configDir, unit, did }: Wo
   } finally {
     lock.release();
   }
-  did(`moved the event log of this host's own cluster to ${aside}`);
+  return aside;
 }

@@ -175,7 +175,8 @@ export const SETUP_FLAGS = [
     name: 'join-file',
     type: 'text',
     value: 'FILE',
-    summary: "Like --join, with the token in a file; '-' reads it from stdin.",
+    summary:
+      "Like --join, with the token in a file; '-' reads it from stdin. With a file, unattended setup waits two minutes for the cluster to respond.",
     completes: 'file',
   },
   {

@@ -51,8 +51,12 @@ function stageFiles(tree: Tree, stage: string): void {
   mkdirSync(join(stage, 'usr/bin'));
   symlinkSync('../lib/arctic/bin/arctic', join(stage, 'usr/bin/arctic'));
   const units = join(tree.directory, 'ops/systemd');
-  for (const unit of filesOf(units).filter((file) => /^[^/]+\.service$/.test(file)))
+  for (const unit of filesOf(units).filter((file) => /^[^/]+\.(service|path)$/.test(file)))
     cpSync(join(units, unit), join(stage, 'usr/lib/systemd/system', unit));
+  // Always enabled, also in an image that was built without systemd. It does nothing until the token file exists.
+  const wanted = join(stage, 'usr/lib/systemd/system/paths.target.wants');
+  mkdirSync(wanted);
+  symlinkSync('../arctic-join.path', join(wanted, 'arctic-join.path'));
   cpSync(join(units, '80-arctic.rules'), join(stage, 'usr/lib/udev/rules.d/80-arctic.rules'));
   cpSync(join(units, 'arctic.sysusers'), join(stage, 'usr/lib/sysusers.d/arctic.conf'));
   // Debian moved the hooks in dhcpcd 10.3.0-4. Each version reads only its own directory.

@@ -29,6 +29,7 @@ case "$1" in
       echo "policy-rc.d forbids a restart, so the previous agent still runs. Run 'systemctl restart arctic' soon: its files were replaced."
     fi
     if systemd_runs && may restart arctic-events.service; then systemctl try-restart arctic-events.service || true; fi
+    if systemd_runs && may start arctic-join.path; then systemctl start arctic-join.path || true; fi
     if [ -e /usr/local/bin/arctic ]; then echo "/usr/local/bin/arctic hides the package's /usr/bin/arctic. Remove it."; fi
     ;;
   abort-upgrade)

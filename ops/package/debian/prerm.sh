@@ -2,6 +2,7 @@ if [ "$1" = upgrade ]; then date_unpacking; fi
 
 [ "$1" = remove ] && systemd_runs || exit 0
 
+for unit in arctic-join.path arctic-join.service; do invoke stop $unit || true; done
 systemctl disable arctic-events.service || true
 invoke stop arctic-events.service || true
 if is_set_up && ! unit_is_foreign; then

@@ -47,8 +47,11 @@ t.test('install.md', LIMIT, async (t) => {
   const { token } = await listed('peers invite --expires 7d');
   const userData = parse(page.take('#cloud-config', { TOKEN: token }));
   for (const { path, permissions, content } of userData.write_files)
-    await run(BY_CLOUD_INIT, `cat >${path}; chmod ${permissions} ${path}`, { input: content });
-  await run(BY_CLOUD_INIT, userData.runcmd.join('\n'));
+    await run(BY_CLOUD_INIT, `mkdir -p /etc/arctic; cat >${path}; chmod ${permissions} ${path}`, {
+      input: content,
+    });
+  // These machines have no package, and so lack the unit that runs this command (test/e2e/package/shops.long.test.ts).
+  await run(BY_CLOUD_INIT, `arctic setup --unattended --join-file ${userData.write_files[0].path}`);
   t.strictSame(page.commands(), []);
 
   const peers: { name: string; role: string; endpoints: string[] }[] = await listed('peers list');
