@@ -34,6 +34,7 @@ import {
   InvitationReplaces,
   InvitationRevoked,
   InvitationShared,
+  InvitationStandbyHubAllowed,
   InvitationUsed,
 } from './catalogue/invitation.ts';
 import { LicenseInstalled, LicenseStateChanged } from './catalogue/license.ts';
@@ -231,6 +232,12 @@ export const CATALOGUE = {
     1,
     InvitationHostAdmitted,
     'An operator admitted a waiting host to a site.',
+  ),
+  'invitation.standby_hub_allowed': row(
+    'config',
+    1,
+    InvitationStandbyHubAllowed,
+    "An invitation makes the new host's site the standby hub.",
   ),
   'invitation.used': row('config', 1, InvitationUsed, 'A host joined with an invitation.'),
   'invitation.revoked': row('config', 1, InvitationRevoked, 'An unused invitation was revoked.'),

@@ -14,6 +14,7 @@ export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
   'access.rule_expired',
   'invitation.host_admitted',
   'invitation.shared',
+  'invitation.standby_hub_allowed',
   'network.released',
   'service.connection_set',
   'site.networks_declared',

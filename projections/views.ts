@@ -303,6 +303,8 @@ export interface InvitationView {
   readonly covers?: readonly string[];
   /** Present if the host may become a gateway: of this site, or with null of a new one. */
   readonly site_id?: SiteId | null;
+  /** Present if that site becomes the standby hub. */
+  readonly standby_hub?: true;
   /** Present if it is shared: its hosts wait, and an operator can admit so many of them. */
   readonly uses?: number;
   /** Present if it admits a host that has waited with this shared invitation. */

@@ -28,13 +28,17 @@ export function joinInstructions(
     readonly expires_at: string;
     readonly reach?: readonly string[] | null;
     readonly site?: string | true;
+    readonly standby_hub?: true;
   },
   { width, columns }: Pick<Output, 'width' | 'columns'>,
   replaces?: string,
 ): string {
   const { site, reach } = invitation;
-  const gateway =
-    site === true ? 'the gateway of a new site' : site && `a gateway of site ${printable(site)}`;
+  const gateway = invitation.standby_hub
+    ? 'the gateway of the standby hub'
+    : site === true
+      ? 'the gateway of a new site'
+      : site && `a gateway of site ${printable(site)}`;
   // A gateway needs no reach of its own, and its replacement gets the site only when it joins.
   const limit = reach && (replaces === undefined || reach.length > 0) ? ` that ${reachText(reach)}` : '';
   const role = reach
@@ -78,6 +82,7 @@ export const invite: Run = async (context, input) => {
       ...roleFields(input),
       site: input.text('site'),
       uses,
+      ...(input.flag('standby-hub') && { standby_hub: true }),
       ...(old && { replaces: old.id }),
     },
   });

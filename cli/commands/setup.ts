@@ -224,10 +224,10 @@ export const setup: Run = async (outer, input) => {
     isNew || (member !== undefined && world.standing?.others === 0),
   );
   // A later run must not restore a peer, trust root or setting that was since removed. Only the choices that are still due stay.
-  const { site, onFailure, keepSource, transport } = plan;
+  const { site, nextHost, onFailure, keepSource, transport } = plan;
   const due = {
     site,
-    ...(site?.kind === 'hub' && { join: null, isHub: true }),
+    ...(site?.kind === 'hub' && { join: null, isHub: true, nextHost }),
     ...(asker && { onFailure, keepSource, transport }),
   };
   if (site ?? asker ?? issued) writeState(statePath, { startedAt, answers: due, issued });

@@ -7,6 +7,7 @@ import type { Context } from '../context.ts';
 import type { TlsAnswer } from './certificate.ts';
 
 export type OnFailure = 'direct' | 'reject';
+export type NextHost = 'branch' | 'standby-hub' | 'second-gateway';
 export type Transport = 'tcp' | 'kcp' | 'auto';
 
 /** How this host connects its site. */
@@ -53,6 +54,8 @@ export interface Answers {
   readonly reach?: readonly string[] | null;
   /** The client networks that this invitation grants. */
   readonly nextClients?: readonly string[] | undefined;
+  /** For whom the head office's first invitation is. */
+  readonly nextHost?: NextHost | undefined;
   readonly onFailure?: OnFailure | undefined;
   readonly keepSource?: boolean | undefined;
   /** Of a new service. Undefined: the API's default. */
@@ -67,7 +70,7 @@ export interface Joining {
 }
 
 type WithoutDefault =
-  'site' | 'reach' | 'nextClients' | 'keepSource' | 'uplinks' | 'tproxyPort' | 'tunnelPort';
+  'site' | 'reach' | 'nextClients' | 'nextHost' | 'keepSource' | 'uplinks' | 'tproxyPort' | 'tunnelPort';
 
 /** The answers, with a default for each one that is missing. */
 export interface Plan

@@ -173,15 +173,21 @@ async function nextBranch(
   context: Context,
   client: Client,
   { asker, input }: World,
-  { nextClients }: Plan,
+  { nextClients, nextHost }: Plan,
+  hub: string,
   isAlone: boolean,
 ): Promise<string> {
   const role = input.text('next-role');
   const invite = (which: string) =>
     `For each ${which}, get a new command on this host: arctic peers invite\n`;
-  if (!isAlone || (asker ?? role ?? nextClients) === undefined)
+  if (!isAlone || (asker ?? role ?? nextClients ?? nextHost) === undefined)
     return invite(isAlone ? 'branch' : 'further branch');
-  const invitation = await client.post('/v1/invitations', { body: { role, client_networks: nextClients } });
+  const terms = {
+    branch: { role, client_networks: nextClients },
+    'standby-hub': { standby_hub: true },
+    'second-gateway': { site: hub },
+  };
+  const invitation = await client.post('/v1/invitations', { body: terms[nextHost ?? 'branch'] });
   return `${joinInstructions(invitation, context.output)}\n${invite('further branch')}`;
 }
 
@@ -242,7 +248,7 @@ export async function finish(
       ...[outcome.rootKey, outcome.backup].flatMap((one) => one ?? []),
     ]).replace(/^[^:]+:/, works ? green : red),
     works && site && site.name === site.hub
-      ? await nextBranch(context, client, world, plan, outcome.peers === 1)
+      ? await nextBranch(context, client, world, plan, site.name, outcome.peers === 1)
       : '',
     outcome.peers === 1 && !site ? await nextHost(context, client, world, plan) : '',
   ];

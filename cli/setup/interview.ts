@@ -2,7 +2,7 @@
 
 import { usageFailure } from '../failure.ts';
 import { shellWord } from '../output/shell-word.ts';
-import type { Answers, Issued, Joining, Plan, SitePlan } from './answers.ts';
+import type { Answers, Issued, Joining, NextHost, Plan, SitePlan } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { certificateFault, type TlsAnswer } from './certificate.ts';
 import { cidrFault, nameFault, networksIn } from './checks.ts';
@@ -15,6 +15,7 @@ import { HUB_TERMS, mayKeepSource, termsOf } from './site-rules.ts';
 import {
   fixedFacts,
   type Line,
+  NEXT_HOSTS,
   offersService,
   ownNetworks,
   planOf,
@@ -83,6 +84,7 @@ function flagged(world: World, saved: Answers): Answers {
     closed: input.toggle('closed'),
     reach: flaggedReach(world, parent ?? names[0] ?? ''),
     nextClients: input.list('next-client-networks'),
+    nextHost: input.text('next-host'),
     onFailure: input.text('on-failure'),
     keepSource: input.toggle('keep-source'),
     transport: input.text('transport'),
@@ -198,6 +200,16 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
       return { tls: await askTls(asker) };
     case 'reach':
       return { reach: await askReach(asker, plan.reach ?? ownNetworks(world, plan.parent)) };
+    case 'nextHost': {
+      const chosen = await asker.choose({
+        flag: 'next-host',
+        message: 'Next host',
+        help: 'Setup prints the command for this host. A standby hub or a second gateway takes over if this host fails.',
+        choices: Object.entries(NEXT_HOSTS).map(([value, name]) => ({ name, value })),
+        fallback: plan.nextHost,
+      });
+      return { nextHost: chosen as NextHost };
+    }
     case 'nextClients':
       return {
         nextClients: await askNetworks(asker, {
@@ -290,6 +302,18 @@ function refuseUngranted(world: World, plan: Plan): void {
   );
 }
 
+/** The invitation would be refused after setup has done its work. */
+function refuseNextHost({ input, standing }: World, { site, joining, nextHost }: Plan): void {
+  if (input.text('next-host') === undefined) return;
+  if (joining || standing?.others || (site?.kind !== 'hub' && !standing?.site))
+    refuseFlag(
+      'next-host',
+      "this flag applies only to a new head office. Elsewhere, run 'arctic peers invite' on a full member.",
+    );
+  if (nextHost !== 'branch' && (input.text('next-role') ?? input.list('next-client-networks')))
+    refuseFlag('next-host', '--next-role and --next-client-networks apply only to a branch. Omit them.');
+}
+
 /** Asks until the plan is agreed to. Changes neither the agent nor the cluster; `save` keeps the answers for an interrupted setup. */
 export function agreeOnHost(
   outer: World,
@@ -318,6 +342,7 @@ export function agreeOnHost(
       const site = await findSite(world, licensed, answers);
       const plan = keep({ site, isHub: site?.kind === 'hub' });
       refuseUngranted(world, plan);
+      refuseNextHost(world, plan);
       for (const text of siteNotes(world, plan)) note(text);
       return keep(await findPublicAddress(world, plan, note));
     };

@@ -14,7 +14,14 @@ import { isMappingText } from '../../src/vocabulary/net/mapping.ts';
 import type { BranchReach } from '../../src/vocabulary/sites.ts';
 import { reachText } from '../../src/vocabulary/text/role-text.ts';
 import { printable } from '../output/terminal.ts';
-import { type Answers, expiryDate, type Joining, type Plan, type Transport } from './answers.ts';
+import {
+  type Answers,
+  expiryDate,
+  type Joining,
+  type NextHost,
+  type Plan,
+  type Transport,
+} from './answers.ts';
 import { hostOf, interfaceWith, lansOf, leftOutOf, localLansOf } from './lans.ts';
 import { mayKeepSource, termsOf } from './site-rules.ts';
 import type { World } from './world.ts';
@@ -50,6 +57,7 @@ export function planOf(world: World, answers: Answers, joining: Joining | null):
     closed: answers.closed === true,
     reach: isFirst ? reach : null,
     ...(answers.nextClients && { nextClients: answers.nextClients }),
+    ...(answers.nextHost && { nextHost: answers.nextHost }),
     ...(answers.site && { site: answers.site }),
     onFailure: answers.onFailure,
     ...(answers.keepSource &&
@@ -97,6 +105,7 @@ export interface Line {
     | 'tls'
     | 'reach'
     | 'nextClients'
+    | 'nextHost'
     | 'onFailure'
     | 'transport'
     | 'keepSource'
@@ -130,6 +139,12 @@ export const TRANSPORTS: Readonly<Record<Transport, string>> = {
   auto: 'auto: UDP on long or slow links, else TCP',
   tcp: 'tcp: always TCP, with the least CPU time',
   kcp: 'kcp: UDP unless it is blocked',
+};
+
+export const NEXT_HOSTS: Readonly<Record<NextHost, string>> = {
+  branch: 'a branch',
+  'standby-hub': 'a standby hub, at another site',
+  'second-gateway': 'a second gateway, at this site',
 };
 
 export const SOURCES = {
@@ -225,7 +240,11 @@ function roleLine(reach: Plan['reach']): string {
 function termsLines({ secret, welcome }: Joining): readonly Line[] {
   const isUnstated = secret !== undefined && welcome?.reach === undefined;
   // The replacement of a gateway reaches what its site does.
-  const role = welcome?.replaces && welcome.reach?.length === 0 ? 'limited' : roleLine(welcome?.reach);
+  const role = welcome?.sites?.standby_hub
+    ? 'standby hub: it may change everything'
+    : welcome?.replaces && welcome.reach?.length === 0
+      ? 'limited'
+      : roleLine(welcome?.reach);
   return [
     line('role', 'Role', isUnstated ? 'as the invitation states' : role),
     ...(welcome?.replaces
@@ -277,6 +296,10 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
     (world.asker ? world.lines.length > 1 : plan.uplinks) &&
       line('uplinks', 'Uplinks', plan.uplinks ? uplinksText(plan.uplinks) : 'unchanged'),
     mayChooseTls(world) && line('tls', 'API', `HTTPS, with ${tls?.cert ?? 'a self-signed certificate'}`),
+    isFirst &&
+      world.asker &&
+      plan.site?.kind === 'hub' &&
+      line('nextHost', 'Next host', NEXT_HOSTS[plan.nextHost ?? 'branch']),
     invitesEntry && line('reach', 'Next host', roleLine(plan.reach)),
     invitesEntry &&
       plan.reach &&

@@ -144,6 +144,13 @@ export const SETUP_FLAGS = [
     summary: "Also run 'arctic cluster close' on this first host.",
   },
   {
+    name: 'next-host',
+    type: 'text',
+    value: 'KIND',
+    choices: ['branch', 'standby-hub', 'second-gateway'],
+    summary: 'At the head office, also print an invitation for such a host.',
+  },
+  {
     name: 'next-role',
     type: 'text',
     value: 'ROLE',

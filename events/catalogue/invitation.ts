@@ -53,3 +53,6 @@ export const InvitationHostAdmitted = Type.Object(
   },
   strict,
 );
+
+/** Written beside `invitation.site_allowed`. The host's site becomes the standby hub. */
+export const InvitationStandbyHubAllowed = Type.Object({}, strict);

@@ -76,6 +76,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'network.released',
       'token.revoked',
       'invitation.shared',
+      'invitation.standby_hub_allowed',
       'invitation.host_admitted',
       'service.connection_set',
       'site.services_retired',

@@ -169,6 +169,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'invitation.shared': (d, entity) => `invitation ${entity} lets ${count(d.uses, 'host')} wait for admission`,
   'invitation.host_admitted': (d, _, name) =>
     `host ${d.name} (${[d.address, ...d.macs.slice(0, 1)].join(', ')}) admitted to site ${name(d.site_id)}`,
+  'invitation.standby_hub_allowed': (_, entity) => `invitation ${entity} admits the standby hub`,
   'invitation.used': (d, entity, name) => `invitation ${entity} used by ${name(d.peer_id)}`,
   'invitation.revoked': (_, entity) => `invitation ${entity} revoked`,
   'peer.registered': (d) => `peer ${d.name} registered at ${d.address}`,

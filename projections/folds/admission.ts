@@ -5,7 +5,7 @@ import type { AdmissionView, InvitationView } from '../views.ts';
 type Created = Omit<InvitationView, 'used_by' | 'revoked'>;
 type Terms = Pick<
   InvitationView,
-  'reach' | 'replaces' | 'client_networks' | 'covers' | 'site_id' | 'uses' | 'shared_id'
+  'reach' | 'replaces' | 'client_networks' | 'covers' | 'site_id' | 'standby_hub' | 'uses' | 'shared_id'
 >;
 type Dump = [EventId[], string[], Created[], [string, PeerId][], string[], [string, Terms][]];
 
@@ -60,6 +60,8 @@ export class Admission {
       this.#terms.set(id, { ...this.#terms.get(id), replaces: event.data.peer_id as PeerId });
     else if (event.type === 'invitation.host_admitted')
       this.#terms.set(id, { ...this.#terms.get(id), shared_id: event.data.shared_id });
+    else if (event.type === 'invitation.standby_hub_allowed')
+      this.#terms.set(id, { ...this.#terms.get(id), standby_hub: true });
     else if (event.type === 'invitation.used') this.#usedBy.set(id, event.data.peer_id as PeerId);
     else if (event.type === 'invitation.revoked') this.#revoked.add(id);
   }

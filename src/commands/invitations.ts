@@ -37,6 +37,7 @@ export function decideCreateInvitation(
     readonly secretHash: string;
     readonly lifetimeMs: number;
     readonly site?: string | boolean;
+    readonly standby_hub?: boolean;
   },
   context: DecisionContext,
 ): Decision<string> {
@@ -56,6 +57,7 @@ export function decideCreateInvitation(
   );
   if (site !== undefined)
     events.push({ type: 'invitation.site_allowed', entity, data: { site_id: site.id } });
+  if (command.standby_hub) events.push({ type: 'invitation.standby_hub_allowed', entity, data: {} });
   if (covers !== undefined)
     events.push({ type: 'invitation.overlaps_confirmed', entity, data: { covers: [...covers] } });
   if (reach !== undefined) events.push({ type: 'invitation.limited', entity, data: { reach: [...reach] } });

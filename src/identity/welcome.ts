@@ -44,6 +44,8 @@ export interface SiteOffer {
   readonly hub: string;
   readonly hub_networks: readonly string[];
   readonly branches_reach: BranchReach;
+  /** The host's site becomes the standby hub. */
+  readonly standby_hub?: true | undefined;
   /** A new site may overlap none of these. */
   readonly taken: readonly UsedNetwork[];
   /** The existing site that the host joins, with the number of its gateways so far. */

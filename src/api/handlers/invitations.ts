@@ -56,6 +56,7 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
     ...(invitation.client_networks && { client_networks: invitation.client_networks }),
     ...(invitation.site_id !== undefined && { site: views.sites().nameOf(invitation.site_id ?? '') ?? true }),
     replaces: invitation.replaces ?? null,
+    ...(invitation.standby_hub && { standby_hub: true }),
     ...(invitation.uses && {
       uses: invitation.uses,
       admitted: countAdmitted(views, invitation.id, clock.now()),
@@ -139,13 +140,17 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
     },
   );
 
-  function siteOffer({ site_id }: InvitationView, routes: readonly string[]): SiteOffer | undefined {
+  function siteOffer(
+    { site_id, standby_hub }: InvitationView,
+    routes: readonly string[],
+  ): SiteOffer | undefined {
     const { layout, get } = views.sites();
     const [hub, site] = [get(layout?.hub_id), get(site_id ?? undefined)];
     if (site_id === undefined || layout === undefined || hub === undefined || (site_id && !site))
       return undefined;
     return {
       hub: hub.name,
+      standby_hub,
       hub_networks: hub.networks,
       branches_reach: layout.branches_reach,
       taken: takenNetworks(views, { localPeer: identity.peerId, networks: networks() }, routes).slice(

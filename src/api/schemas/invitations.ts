@@ -42,6 +42,9 @@ export const Invitation = Type.Object(
       }),
     ),
     replaces: Nullable(PeerIdField, { description: 'The peer that the invited host replaces.' }),
+    standby_hub: Type.Optional(
+      Type.Literal(true, { description: "The host's site becomes the standby hub." }),
+    ),
     uses: Type.Optional(
       Type.With(UsesField, { description: 'Of a shared invitation: how many hosts can be admitted.' }),
     ),
@@ -76,6 +79,9 @@ export const CreateInvitationBody = Type.Object(
         description:
           'The site that gets the host as a gateway. True lets the host create a site, and is the default while sites are connected, unless `reach` or `replaces` is given. The gateway of a branch is a limited member by default.',
       }),
+    ),
+    standby_hub: Type.Optional(
+      Type.Boolean({ description: 'The host becomes a full member, and its site the standby hub.' }),
     ),
     uses: Type.Optional(
       Type.With(UsesField, {

@@ -19,6 +19,7 @@ interface Invited extends RoleCommand {
   readonly site?: string | boolean | undefined;
   readonly client_networks?: readonly string[] | undefined;
   readonly replaces?: string | undefined;
+  readonly standby_hub?: boolean | undefined;
 }
 
 /** Connected sites invite a new branch by default. An operator who gives a reach means the host to have no more than that. */
@@ -27,8 +28,8 @@ export function siteOfInvitation(
   command: Invited,
 ): { readonly id: SiteId | null; readonly role: 'full' | 'limited' } | undefined {
   const { layout } = views.sites();
-  const { site: named = layout !== undefined && command.reach == null && command.replaces === undefined } =
-    command;
+  const isBranch = layout !== undefined && command.reach == null && command.replaces === undefined;
+  const named = command.standby_hub ? command.site || true : (command.site ?? isBranch);
   if (named === false) return undefined;
   if (layout === undefined)
     throw invalid(
@@ -36,7 +37,10 @@ export function siteOfInvitation(
       "cannot invite a gateway: the sites of this cluster are not connected. First run 'arctic sites connect'.",
     );
   if (command.replaces !== undefined)
-    throw invalid('/site', 'a replacement takes over the site of the old peer. Omit --site.');
+    throw invalid(
+      '/site',
+      'a replacement takes over the site of the old peer. Omit --site and --standby-hub.',
+    );
   const site = named === true ? undefined : requireSite(views, named);
   if (site !== undefined && site.gateways.length >= MAX_GATEWAYS)
     throw invalid(
@@ -48,7 +52,15 @@ export function siteOfInvitation(
       '/client_networks',
       `a gateway of site ${site.name} has the networks of that site. Omit --client-networks.`,
     );
-  const isHub = hubsOf(layout).some((id) => id === site?.id);
+  const standby = views.sites().get(layout.standby_hub_id);
+  if (command.standby_hub && (standby ?? site?.gateways[0]))
+    throw invalid(
+      '/standby_hub',
+      standby
+        ? `site ${standby.name} is already the standby hub. First run 'arctic sites connect --standby-hub none'.`
+        : `site ${site?.name} already has a gateway. To make it the standby hub, run 'arctic sites connect --standby-hub SITE'.`,
+    );
+  const isHub = command.standby_hub || hubsOf(layout).some((id) => id === site?.id);
   if (isHub && command.role === 'limited')
     throw invalid(
       '/role',

@@ -3,6 +3,7 @@
 import { isId } from '../../../events/text/describe.ts';
 import { isPrivate } from '../../../projections/desired/site-networks.ts';
 import { grantWords, oversize, rivalAmong, rivalText } from '../../../projections/sites/claim.ts';
+import type { InvitationView, PeerView } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
 import { ALL_SITES } from '../../vocabulary/sites.ts';
@@ -16,8 +17,11 @@ import type { Transaction } from '../staged-views.ts';
 import { takenNetworks, unusedGrant } from './grant.ts';
 import { invalid, requireSite } from './lookup.ts';
 import { withSeenPrefixes } from './mappings.ts';
+import { setStandbyHub } from './second-paths.ts';
 import type { SiteSettings } from './settings.ts';
 import { createSite, updateSite } from './sites.ts';
+
+type Settings = Pick<SiteSettings, 'networks' | 'shared_address' | 'local_networks'>;
 
 /**
  * Changes nothing for a gateway, so that setup can be repeated. Run it in `changingSites`.
@@ -26,7 +30,7 @@ import { createSite, updateSite } from './sites.ts';
 export function* joinSite(
   transaction: Transaction,
   id: PeerId,
-  settings: Pick<SiteSettings, 'networks' | 'shared_address' | 'local_networks'>,
+  settings: Settings,
   context: DecisionContext,
   hubRoutes: readonly string[],
 ): Work<SiteId> {
@@ -34,6 +38,22 @@ export function* joinSite(
   const peer = requirePeer(views, id);
   if (peer.site_id !== undefined) return peer.site_id;
   const grant = unusedGrant(views, id, context.now);
+  const site = yield* becomeGateway(transaction, peer, grant, settings, context, hubRoutes);
+  // An operator may have chosen another standby, or limited this host, since the invitation.
+  if (grant?.standby_hub && peer.role === undefined && views.sites().layout?.standby_hub_id === undefined)
+    yield* setStandbyHub(transaction, site);
+  return site;
+}
+
+function* becomeGateway(
+  transaction: Transaction,
+  peer: PeerView,
+  grant: InvitationView | undefined,
+  settings: Settings,
+  context: DecisionContext,
+  hubRoutes: readonly string[],
+): Work<SiteId> {
+  const [{ views }, { id }] = [transaction, peer];
   if (grant?.site_id != null) {
     const site = requireSite(views, grant.site_id);
     const shared_address = site.shared_address ?? settings.shared_address;

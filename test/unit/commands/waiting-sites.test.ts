@@ -64,3 +64,15 @@ t.test('it needs every member to read its event', async (t) => {
   given({ type: 'peer.updated', entity: paris, data: { version: '1.11.0' } });
   t.throws(() => declare('later', '10.19.0.0/24'), /needs v2.0.0 on every member/);
 });
+
+t.test('an invitation makes a new or a waiting site the standby hub', async (t) => {
+  for (const terms of [{}, { site: 'shop' }]) {
+    const { views, admit, invite, join } = declared(t);
+    t.throws(() => invite({ ...terms, standby_hub: true, role: 'limited' }), /must be a full member/);
+    t.throws(() => invite({ standby_hub: true, site: 'paris' }), /already has a gateway/);
+    const dr = admit('dr', invite({ ...terms, standby_hub: true }));
+    join(dr, '10.9.0.0/24');
+    t.equal(views.sites().layout.standby_hub_id, views.peers.get(dr).site_id);
+    t.throws(() => invite({ standby_hub: true }), /already the standby hub/);
+  }
+});
