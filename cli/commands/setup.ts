@@ -18,7 +18,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { type Plan, pathOfLicense, settingsOf, type Work } from '../setup/answers.ts';
 import { createAsker, DEFAULT_ANSWERS, interruptibly, withWayBack } from '../setup/ask.ts';
-import { clusterYaml, commandsText, equivalentCommands, siteCommands } from '../setup/by-hand.ts';
+import { clusterYaml, equivalentCommands, siteCommands } from '../setup/by-hand.ts';
 import {
   announceAddress,
   closeCluster,
@@ -31,7 +31,7 @@ import {
   startAgent,
 } from '../setup/carry-out.ts';
 import { connectSite, findSiteOutcome } from '../setup/connect-site.ts';
-import { finish, rootKeyNotice } from '../setup/ending.ts';
+import { finish, keepSafeNotice } from '../setup/ending.ts';
 import { checkFirewallFlags, findIsolatedLans, openFirewall, withFirewall } from '../setup/firewall.ts';
 import { writeFirstBackup } from '../setup/first-backup.ts';
 import { chooseForwardRules } from '../setup/forward-rules.ts';
@@ -40,6 +40,7 @@ import { localLansOf } from '../setup/lans.ts';
 import { trustIssuers } from '../setup/license.ts';
 import { type Meeting, meetMember, type Target, withoutCredentials } from '../setup/member.ts';
 import { findOutcome } from '../setup/outcome.ts';
+import { findUnknownName } from '../setup/own-name.ts';
 import { prepareJoin } from '../setup/prepare-join.ts';
 import { askService, oneWayService } from '../setup/service-interview.ts';
 import { setLogAside } from '../setup/start-over.ts';
@@ -115,7 +116,7 @@ async function lookAround(context: Context, input: Input): Promise<World> {
   };
 }
 
-function workOf(context: Context, { settings, unit }: World, plan: Plan, done: string[]): Work {
+function workOf(context: Context, { settings, unit, asker }: World, plan: Plan, done: string[]): Work {
   const { configDir, dataDir } = settings;
   const { style, width } = context.output;
   // The environment of the command would hide a changed address or certificate from the checks that follow.
@@ -129,8 +130,9 @@ function workOf(context: Context, { settings, unit }: World, plan: Plan, done: s
     env: { ...env, ...readAgentSettings(env).env, ARCTIC_TOKEN: undefined, ARCTIC_RECOVERY_TOKEN: undefined },
     settings: givenSettings(context.env),
     unit,
-    did(text) {
+    did(text, rank) {
       done.push(text);
+      if (asker && rank === 'detail') return;
       context.terminal.note(`${style.green('*')} ${fold(printable(text), width, '  ').trimStart()}`);
     },
   };
@@ -286,12 +288,10 @@ export const setup: Run = async (outer, input) => {
     ...opened,
   ];
   const licensePath = plan.license && pathOfLicense(plan.license, work.configDir);
-  const recap = (more: readonly string[]): string => {
-    commands.push(...more);
-    return output.format === 'table' && did.length > 0 ? commandsText(commands, output.columns) : '';
-  };
-  const rootKey = issued && rootKeyNotice(issued, plan.license ? world.now : Date.parse(startedAt));
-  const exit = await finish(work, world, plan, client, { ...outcome, rootKey, backup }, recap);
+  const keepSafe = issued && keepSafeNotice(issued, plan.license ? world.now : Date.parse(startedAt));
+  const obstacle =
+    outcome.obstacle ?? (peers.length === 1 ? await findUnknownName(only?.address) : undefined);
+  const exit = await finish(work, world, plan, client, { ...outcome, obstacle, keepSafe, backup }, commands);
   const yaml =
     output.format === 'table'
       ? ''

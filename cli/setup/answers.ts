@@ -162,6 +162,6 @@ export interface Work {
   /** Settings to write into arctic.env. */
   readonly settings: Readonly<Record<string, string>>;
   readonly unit: boolean;
-  /** Tells what was done, for the result and for whoever watches. */
-  readonly did: (text: string) => void;
+  /** Tells what was done, for the result and for whoever watches. The wizard doesn't show a `detail`. */
+  readonly did: (text: string, rank?: 'detail') => void;
 }

@@ -4,7 +4,6 @@ import type { Answer } from '../answers.ts';
 import { currentMembers, type PeerRow, readState, type ServiceRow } from '../compose/cluster-state.ts';
 import { renderFile, withSites } from '../compose/export.ts';
 import { shellWord } from '../output/shell-word.ts';
-import { printable } from '../output/terminal.ts';
 import { uplinksCommand } from '../text/paths.ts';
 import {
   type Plan,
@@ -84,31 +83,6 @@ export function siteCommands(
   return kind === 'hub'
     ? [command, `arctic sites connect --branches-reach ${branchesReach}`]
     : ['# at the head office:', command];
-}
-
-/** A terminal would break a long command inside a word, so it continues with backslashes. Its first line is indented by two. */
-export function foldCommand(command: string, columns = Number.POSITIVE_INFINITY): string {
-  const [indent, continuation] = ['    ', ' \\'];
-  const isComment = command.startsWith('#');
-  const [first = '', ...words] = command.match(/(?:'[^']*'|\\.|[^\s'])+/g) ?? [];
-  const lines = [`  ${first}`];
-  for (const word of words) {
-    const longer = `${lines.at(-1)} ${word}`;
-    if (longer.length + continuation.length < columns) lines[lines.length - 1] = longer;
-    else lines.push(isComment ? `  # ${word}` : indent + word);
-  }
-  return lines.join(isComment ? '\n' : `${continuation}\n`).trimStart();
-}
-
-/** The commands under their heading. An invitation is a secret and works only once, so a note explains its placeholder. */
-export function commandsText(commands: readonly string[], columns?: number): string {
-  const lines = commands.flatMap((command) =>
-    command === ADD_BY_INVITATION
-      ? ["# replace INVITATION with a new one from 'arctic peers invite'", command]
-      : [command],
-  );
-  const title = "Equivalent commands ('arctic compose export' prints a compose file):";
-  return `${[title, ...lines.map((line) => foldCommand(printable(line), columns))].join('\n  ')}\n`;
 }
 
 /** The cluster as a compose file (SPEC section 7), which has no place for a service that carries nothing. All rows are the agent's own. */

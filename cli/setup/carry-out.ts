@@ -42,7 +42,7 @@ export async function installHost(work: Work, plan: Plan): Promise<void> {
     : installFiles(options);
   const changed = steps.filter(({ done }) => done !== 'unchanged' && done !== 'left out');
   for (const { what, done } of steps) if (done === 'left out') did(`left out ${what}`);
-  if (changed.length > 0) did(`wrote ${changed.map(({ what }) => what).join(', ')}`);
+  if (changed.length > 0) did(`wrote ${changed.map(({ what }) => what).join(', ')}`, 'detail');
   if (steps.some(({ done }) => done === 'updated') && (await unitIsActive()))
     context.terminal.note(RESTART_NOTE);
 }
@@ -65,7 +65,7 @@ export async function startAgent(work: Work): Promise<void> {
     await systemctl('daemon-reload');
     await systemctl('enable', '--now', UNIT_NAME);
     await untilTrue('the agent does not start', START_LIMIT_MS, () => answers(client));
-    did('enabled and started the unit arctic.service');
+    did('enabled and started the unit arctic.service', 'detail');
   } else {
     (await import('../../src/identity/take-back.ts')).takeBack(work);
     const started = startInBackground(work.dataDir, work.env);
@@ -84,7 +84,10 @@ export async function makeMember(work: Work, plan: Plan): Promise<Client> {
   if (status === 412) {
     const license = await readLicenseFile(context, provideLicense(work, plan));
     const { cluster } = await bootstrapAgent(context, { url, license, name, description: undefined });
-    did(`bootstrapped this host as ${name}${plan.joining ? '' : `, first in cluster ${cluster.cluster_id}`}`);
+    did(
+      `bootstrapped this host as ${name}${plan.joining ? '' : `, first in cluster ${cluster.cluster_id}`}`,
+      'detail',
+    );
     return context.clientFor(url);
   }
   const identity = body;

@@ -1,6 +1,5 @@
 /** The last questions of `arctic setup`, and its last screen: the next step and the verdict. */
 
-import { join } from 'node:path';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Client } from '../client/client.ts';
 import { joinInstructions } from '../commands/invitations.ts';
@@ -24,9 +23,6 @@ import {
 } from './placement.ts';
 import { fix, type Made, type Outcome, type OwnSite, type Paragraph, verdictOf } from './verdict.ts';
 import type { World } from './world.ts';
-
-/** Of the smallest usual terminal. The shell's prompt takes the last one. */
-const SCREEN_ROWS = 24;
 
 const paragraphs = ({ output: { width } }: Context, all: readonly Paragraph[]): string =>
   all
@@ -149,8 +145,8 @@ async function tryOutSite(
   return { placement: undefined, reversed: undefined, line, step: site.step };
 }
 
-export const rootKeyNotice = (license: Issued, issuedAt: number): string =>
-  `The license is valid until ${expiryDate(license, issuedAt)}. Only the root key can renew it. Keep the key secret, and store a copy offline: ${join(license.directory, 'root.key')}`;
+export const keepSafeNotice = (license: Issued, issuedAt: number): string =>
+  `Keep ${license.directory} secret, and store a copy offline. It restores this host, and renews the license, which is valid until ${expiryDate(license, issuedAt)}.`;
 
 /** A script gets an invitation only if it asks for one: its output often ends up in a build log. */
 async function nextHost(
@@ -200,14 +196,14 @@ async function reportFirstClient(context: Context, client: Client, { id, name }:
   return address !== undefined;
 }
 
-/** Gives the exit code. `recap` gets the commands that the last answers add, and its text is printed after the last prompt. */
+/** Gives the exit code. The last answers add to `commands`. */
 export async function finish(
   work: Work,
   world: World,
   plan: Plan,
   client: Client,
   outcome: Outcome,
-  recap: (commands: readonly string[]) => string,
+  commands: string[],
 ): Promise<number> {
   const { context } = work;
   const { asker, input } = world;
@@ -231,9 +227,7 @@ export async function finish(
     ...(service && tried?.reversed && { service: { ...service, hasReverse: true } }),
   });
 
-  const commands = recap(
-    service && tried?.reversed ? [`arctic services reverse ${shellWord(service.name)}`] : [],
-  );
+  if (service && tried?.reversed) commands.push(`arctic services reverse ${shellWord(service.name)}`);
   const sections = [
     works
       ? paragraphs(
@@ -241,21 +235,19 @@ export async function finish(
           findings.flatMap(({ text, steps }) => [`Warning: ${text}`, fix(steps)]),
         )
       : '',
-    works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',
-    paragraphs(context, [
-      headline,
-      ...details,
-      ...[outcome.rootKey, outcome.backup].flatMap((one) => one ?? []),
-    ]).replace(/^[^:]+:/, works ? green : red),
+    paragraphs(
+      context,
+      [outcome.keepSafe, outcome.backup].flatMap((one) => one ?? []),
+    ),
     works && site && site.name === site.hub
       ? await nextBranch(context, client, world, plan, site.name, outcome.peers === 1)
       : '',
-    outcome.peers === 1 && !site ? await nextHost(context, client, world, plan) : '',
+    outcome.peers === 1 && !site && !outcome.obstacle ? await nextHost(context, client, world, plan) : '',
+    works && tried ? tried.step.map((line) => `${line}\n`).join('') : '',
+    // The result comes last, so that no other text pushes it off the screen.
+    paragraphs(context, [headline, ...details]).replace(/^[^:]+:/, works ? green : red),
   ];
-  const screenOf = (all: readonly string[]): string => all.map((one) => one && `\n${one}`).join('');
-  const whole = screenOf([commands, ...sections]);
-  // The commands give way at a site, where the operator needs none of them. `--json` has them all the same.
-  say(context, site && whole.split('\n').length > SCREEN_ROWS ? screenOf(sections) : whole);
+  say(context, sections.map((one) => one && `\n${one}`).join(''));
 
   const mustWait = input.flag('wait-for-client');
   const waits =

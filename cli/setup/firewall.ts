@@ -170,10 +170,10 @@ export async function withFirewall(
 ): Promise<Outcome> {
   const found = await survey(world, plan, client);
   if (found === undefined) return outcome;
-  const { obstacles } = found.kernel;
+  const { obstacles, closedInputs } = found.kernel;
   // Only a host with a service has been examined.
   const findings =
-    outcome.findings.length === 0 && obstacles.length + found.bypassedRules.length > 0
+    outcome.findings.length === 0 && obstacles.length + closedInputs.length + found.bypassedRules.length > 0
       ? (await diagnose(context, [])).filter(({ code }) => /^host-f(irewall|orward)-/.test(code))
       : outcome.findings;
   const { forwards, needsApply } = remedyIn(found);

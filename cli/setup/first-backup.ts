@@ -9,7 +9,7 @@ import { hasBackup } from '../files/backup-mark.ts';
 import type { Issued, Work } from './answers.ts';
 import type { Paragraph } from './verdict.ts';
 
-/** Gives the sentence for the last screen; undefined if an earlier setup has dealt with the backup. */
+/** Gives the sentence for the last screen; undefined if an earlier setup has dealt with the backup, or it lies beside a new root key. */
 export async function writeFirstBackup(
   { context, dataDir, configDir, did }: Work,
   peer: string,
@@ -20,12 +20,7 @@ export async function writeFirstBackup(
   // A file of that name may be the only backup of an earlier cluster.
   const usual = join(directory, 'first-backup.tar.gz');
   const other = join(directory, `first-backup-${peer}.tar.gz`);
-  const beside = (path: string) => `Do the same with this host's backup: ${path}`;
-  if (hasBackup(dataDir, peer)) {
-    // An interrupted run has written it.
-    const written = issued && [other, usual].find((path) => existsSync(path));
-    return written && beside(written);
-  }
+  if (hasBackup(dataDir, peer)) return undefined;
   const file = existsSync(usual) ? other : usual;
   try {
     mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -46,8 +41,8 @@ export async function writeFirstBackup(
       ],
     };
   }
-  did(`wrote the backup ${file}`);
+  did(`wrote the backup ${file}`, 'detail');
   return issued
-    ? beside(file)
+    ? undefined
     : `This backup restores this host if it is lost. Keep it secret, and store a copy offline: ${file}`;
 }

@@ -17,13 +17,11 @@ export async function checkHost(context: Context, running: boolean) {
     throw new Failure(EXIT.authentication, 'setup needs root (CAP_NET_ADMIN): sudo arctic setup');
   const read = requireAgentSettings(context.env, context.terminal.note);
   const { settings } = read;
-  const inspected = await inspect({
-    parentInterface: settings.parentInterface,
-    ports: { api: settings.apiPort, carrier: settings.tproxyPort, tunnel: settings.tunnelPort },
-  });
+  // Setup offers to open the firewall, and reports at its end what is still closed.
+  const inspected = await inspect({ parentInterface: settings.parentInterface });
   const ports = portFacts(read, running);
   const { unit: _unit, ...install } = installFacts(read);
-  const { areas, findings } = report(
+  const { findings } = report(
     {
       now: context.clock.now(),
       host: { ...hostFacts(read.dataDir), clockSynchronised: await clockSynchronised() },
@@ -37,10 +35,6 @@ export async function checkHost(context: Context, running: boolean) {
     [],
     [],
   );
-  const looked = areas
-    .filter(({ state }) => state !== 'not checked')
-    .map(({ area, state }) => `${area} ${state === 'info' ? 'ok' : state}`);
-  context.terminal.note(fold(`Host: ${looked.join(', ')}.`, context.output.width));
   for (const { code, text, steps, severity } of findings)
     if (severity !== 'info')
       context.terminal.note(

@@ -14,6 +14,7 @@ import { askBranchReach, askSharedAddress, askSiteNetworks, findSite, siteNotes 
 import { HUB_TERMS, mayKeepSource, termsOf } from './site-rules.ts';
 import {
   fixedFacts,
+  isRare,
   type Line,
   NEXT_HOSTS,
   offersService,
@@ -355,17 +356,23 @@ export function agreeOnHost(
       !plan.joining?.welcome?.replaces
     )
       plan = keep({ uplinks: await askUplinks(world, asker ?? outer.chooser) });
+    let isWhole = false;
     while (asker !== undefined) {
       const lines = summaryOf(world, plan);
+      const shown = lines.filter((one) => isWhole || !isRare(one, plan));
+      const help = fixedFacts(world, isWhole);
       const key = await asker.choose({
         flag: 'unattended',
         message: 'Go ahead, or choose a setting to change',
-        help: fixedFacts(world),
+        ...(help && { help }),
         choices: [
           { name: 'Go ahead', value: 'go' },
-          ...lines.map(({ key, text }) => ({ name: text, value: key })),
+          ...shown.map(({ key, text }) => ({ name: text, value: key })),
+          ...(isWhole ? [] : [{ name: 'More settings', value: 'more' }]),
         ],
       });
+      isWhole ||= key === 'more';
+      if (key === 'more') continue;
       const line = lines.find((one) => one.key === key);
       if (line === undefined) return plan;
       if (line.key === 'role')
@@ -380,7 +387,10 @@ export function agreeOnHost(
           : keep(await change(world, asker, plan, line.key));
     }
     note('The plan:');
-    for (const text of [...summaryOf(world, plan).map((one) => one.text), fixedFacts(world)])
+    for (const text of [
+      ...summaryOf(world, plan).map((one) => one.text),
+      fixedFacts(world, true) ?? [],
+    ].flat())
       note(text, '  ');
     return plan;
   };

@@ -19,7 +19,7 @@ function trustRoot({ configDir, did }: Work, root: string, issuer = root): void 
   const path = existsSync(wanted) ? join(directory, `root-${Date.now()}.pub`) : wanted;
   writeFileSync(path, formatPublicRoot(publicKey));
   chmodSync(path, 0o644);
-  did(`trusts licenses signed by ${issuer} (${path})`);
+  did(`trusts licenses signed by ${issuer} (${path})`, 'detail');
 }
 
 /** Also for a host that has been bootstrapped: it must verify the license of the member that it joins. */
@@ -35,7 +35,7 @@ function issue(work: Work, { customer, directory, expires, maxNodes, maxServices
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(keyPath)) {
     writePrivateFile(keyPath, formatRootKey(createLicenseRoot(systemRandom)), { replace: false });
-    work.did(`created the license root ${keyPath}`);
+    work.did(`created the license root ${keyPath}`, 'detail');
   }
   const root = parseRootKey(readFileSync(keyPath, 'utf8'), keyPath);
   if (!existsSync(publicPath)) writeFileSync(publicPath, formatPublicRoot(root.publicKey), { mode: 0o644 });
@@ -66,6 +66,7 @@ export function provideLicense(work: Work, { license: answer, joining }: Plan): 
     answer?.kind === 'issue'
       ? `issued license ${license.license_id} for ${license.customer_id} (${path})`
       : `received the license from ${welcome?.name} (${path})`,
+    'detail',
   );
   return path;
 }

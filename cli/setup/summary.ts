@@ -318,8 +318,17 @@ export function summaryOf(world: World, plan: Plan): readonly Line[] {
   ].filter((one): one is Line => Boolean(one));
 }
 
+/** Few operators change these, so the summary shows them on request, or once they differ from the default. */
+export function isRare({ key }: Line, { joining, tls, license, nextHost }: Plan): boolean {
+  if (key === 'join') return joining === null;
+  if (key === 'tls') return tls === null;
+  if (key === 'license') return license?.kind !== 'file';
+  if (key === 'nextHost') return (nextHost ?? 'branch') === 'branch';
+  return ['parent', 'expires', 'root'].includes(key);
+}
+
 /** What the plan does that only flags and settings change. */
-export function fixedFacts({ running, unit, settings, input }: World): string {
+export function fixedFacts({ running, unit, settings, input }: World, isWhole: boolean): string | undefined {
   const withoutUnit = input.flag('foreground')
     ? 'The agent then runs in the foreground.'
     : 'The agent starts now, but will not start at boot.';
@@ -328,5 +337,6 @@ export function fixedFacts({ running, unit, settings, input }: World): string {
     : unit
       ? 'The agent starts now and at every boot (arctic.service).'
       : withoutUnit;
+  if (!isWhole) return running || unit ? undefined : agent;
   return `${agent} Its settings are in ${settings.configDir}, its event log in ${settings.dataDir}.`;
 }

@@ -74,8 +74,8 @@ export interface Outcome {
   /** The name of the reverse service that setup has made. */
   readonly reverse?: string | undefined;
   readonly proof?: Proof | undefined;
-  /** The advice on the root key, if this setup has issued the license. */
-  readonly rootKey?: string | undefined;
+  /** The advice on the directory of the root key, if this setup has issued the license. */
+  readonly keepSafe?: string | undefined;
   /** The sentence about the first backup. */
   readonly backup?: Paragraph | undefined;
   /** Why the service was not applied. */
@@ -131,6 +131,7 @@ const networksOf = ({ destinations: all }: Made): string =>
 
 function failureOf({
   name,
+  peers,
   site,
   service,
   findings,
@@ -139,11 +140,14 @@ function failureOf({
   fault,
   line,
 }: Outcome): Verdict | undefined {
-  const headline = site
-    ? `Failed: site ${site.name} is not connected to ${service?.exit ?? site.hub}.`
-    : service
-      ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
-      : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
+  const headline =
+    peers === 1 && obstacle
+      ? `Failed: ${name} is set up, but other hosts cannot find it.`
+      : site
+        ? `Failed: site ${site.name} is not connected to ${service?.exit ?? site.hub}.`
+        : service
+          ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
+          : `Failed: ${name} is a member of the cluster, but cannot carry traffic.`;
   if (obstacle !== undefined)
     return { works: false, headline, details: [`Cause: ${obstacle.text}`, fix(obstacle.steps)] };
   const causes = causesIn(findings);

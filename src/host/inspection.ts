@@ -72,8 +72,6 @@ export const inspectOldDefaults = (input: OldDefaultsInput & { readonly log: Pic
 /** Needs CAP_NET_ADMIN. */
 export async function inspectHost(options: {
   readonly parentInterface: string | undefined;
-  /** Ports the agent needs open. Without them the firewall is left to `inspectFirewall`. */
-  readonly ports?: SurveyOptions['ports'];
 }): Promise<Inspection> {
   const kernel = createKernel();
   await kernel.start();
@@ -100,20 +98,14 @@ export async function inspectHost(options: {
         routed: hops.flatMap((hop) => (hop.interface === one.name && hop.kind === 'static' ? hop.cidr : [])),
       }))
       .sort((a, b) => Number(b.name === preferred) - Number(a.name === preferred));
-    const { ports } = options;
-    // A firewall that cannot be read does not stop setup; doctor reports it.
-    const survey =
-      ports &&
-      (await surveyFirewall({ ports, parentInterface: wanted }, { kernel, clock: systemClock }).catch(
-        () => undefined,
-      ));
     return {
       interfaces,
       lines: defaultLines(snapshot),
       kernel: kernelFactsOf(features, {
         nftables,
         parentInterface: links.find((link) => link.name === wanted)?.name,
-        ...(survey?.kernel ?? { closedInputs: [], obstacles: [] }),
+        closedInputs: [],
+        obstacles: [],
       }),
     };
   } finally {

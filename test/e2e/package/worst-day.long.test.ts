@@ -76,7 +76,7 @@ t.test('the worst day', { timeout: 2_400_000 }, async (t) => {
   const expected = ['hq full', ...BRANCHES.map((site) => `${site} limited ${network}`)].sort();
   const fingerprint = () => hq.sh('openssl x509 -noout -fingerprint -sha256 -in /etc/arctic/api.crt');
 
-  t.match((await setUpHeadOffice()).replace(/\s+/g, ' '), /store a copy offline: .* backup: \S+first-backup/);
+  t.match((await setUpHeadOffice()).replace(/\s+/g, ' '), /arctic-root secret, and store a copy offline/);
   await hq.sh('cp /root/arctic-root/first-backup.tar.gz /mnt/');
   for (const site of BRANCHES) {
     const token = await invite(`--role limited --reach ${network}`);

@@ -67,16 +67,18 @@ t.test(
     await before.sees(/! A name must have 1 to 63 characters/);
     before.press('erase');
     await before.answer(/\? Name of this peer/, 'entry');
+    await before.choose(SUMMARY, /^More settings/);
+    await before.sees(/Expires +\d/);
     await before.choose(SUMMARY, /^Expires/);
     await before.answer(/\? License expiration/, '2099-01-31');
     await before.sees(SUMMARY);
     await interrupt(t, before);
 
     const resumed = operate(entry.setup());
-    t.match(await resumed.sees(SUMMARY), /Name +entry\n.*Expires +2099-01-31\n/s);
+    t.match(await resumed.sees(SUMMARY), /Name +entry\n/);
     await resumed.choose(SUMMARY, /^Go ahead/);
     t.equal(await resumed.leaves(), 0, resumed.screen());
-    t.match(resumed.screen(), /valid until 2099-01-31/);
+    t.match(resumed.screen(), /valid\s+until\s+2099-01-31/);
 
     // Both hosts now have a license for the same customer, each from its own root.
     const { token } = await setUpFirst(exit);
@@ -191,6 +193,8 @@ t.test('a wrong license is refused in time, and the license and its key can be p
   t.notOk(existsSync(join(entry.directory, 'data', 'arctic.db')));
 
   const person = operate(entry.setup('--first'));
+  await person.choose(SUMMARY, /^More settings/);
+  await person.sees(/License +issued/);
   await person.choose(SUMMARY, /^License/);
   await person.choose(/\? License\n/, /^paste/);
   await person.answer(/\? Paste the license/, 'this is no license\r');

@@ -33,6 +33,6 @@ t.test(
     const last = second.screen().trimEnd().split('\n').slice(-23).join('\n');
     t.match(last, /^Ready: hq is the head office/m);
     // The terminal breaks a path that is longer than a line.
-    t.match(last.replace(/\s/g, ''), join(exit.directory, 'home', 'arctic-root', 'root.key'));
+    t.match(last.replace(/\s/g, ''), join(exit.directory, 'home', 'arctic-root'));
   },
 );

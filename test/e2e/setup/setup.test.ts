@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import t from 'tap';
 import { bareHosts } from '../scenes/bare-hosts.ts';
 import { LINKS_ON_API_PORT } from '../scenes/closed-ports.ts';
@@ -24,7 +24,7 @@ t.test('two bare hosts, by hand at 80x24, with one pasted line', async (t) => {
   t.ok(Date.parse(license.expires_at) - Date.now() > 19 * 365 * 86_400_000, 'the license lasts');
   t.match(first.screen(), license.expires_at.slice(0, 10));
   // The terminal breaks a path that is longer than a line.
-  t.match(first.screen().replace(/\s/g, ''), rootKey);
+  t.match(first.screen().replace(/\s/g, ''), dirname(rootKey));
   t.equal(statSync(rootKey).mode & 0o777, 0o600);
   t.notOk(existsSync(exit.statePath), 'nothing is left to resume');
 

@@ -1,7 +1,6 @@
 /** Advice fits the role and the credential of the host that prints it. */
 import { spawnSync } from 'node:child_process';
 import t from 'tap';
-import { foldCommand } from '../../../cli/setup/by-hand.ts';
 import { fitToAsker } from '../../../cli/text/advice.ts';
 import { stepLines } from '../../../cli/text/steps.ts';
 import { ILL } from '../../../fixtures/conditions.ts';
@@ -87,16 +86,4 @@ t.test('a peer is behind NAT if it came from a public address that it does not h
   t.ok(isBehindNat({ address, endpoints: [`https://${address}`, 'https://198.51.100.7:8080'] }));
   t.notOk(isBehindNat({ address, endpoints: [`https://${address}`, 'https://10.0.0.2:8080'] }));
   t.notOk(isBehindNat({ address: '198.51.100.7:8080', endpoints: ['https://198.51.100.7:8080'] }));
-});
-
-t.test('a long command fits the screen, and the shell reads the same words', async (t) => {
-  const command = `printf '<%s>' --set API_TLS_CERT=/etc/arctic/api.crt --customer 'Acme '\\''s shop' ${'--name x '.repeat(9)}end`;
-  const folded = foldCommand(command, 40);
-  t.ok(
-    `  ${folded}`.split('\n').every(({ length }) => length < 40),
-    folded,
-  );
-  const words = (line: string) => spawnSync('sh', ['-c', line], { encoding: 'utf8' }).stdout;
-  t.equal(words(folded), words(command));
-  t.match(words(folded), "<Acme 's shop>");
 });

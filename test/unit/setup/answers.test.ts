@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { parse } from 'yaml';
 import { parseMember, parseTyped } from '../../../cli/parse/address.ts';
-import { clusterYaml, commandsText, equivalentCommands } from '../../../cli/setup/by-hand.ts';
+import { clusterYaml, equivalentCommands } from '../../../cli/setup/by-hand.ts';
 import { cidrFault, customerFault, insideFault, nameFault } from '../../../cli/setup/checks.ts';
 import { flowCounts, judge } from '../../../cli/setup/prove.ts';
 import { forgetState, readState, writeState } from '../../../cli/setup/state.ts';
@@ -51,11 +51,6 @@ t.test('the state file is private and goes on where it was', async (t) => {
   t.equal(readState(path), undefined, 'a half-written one is none');
   forgetState(path);
   forgetState(path);
-});
-
-t.test('the equivalent commands explain the placeholder of an invitation', async (t) => {
-  t.match(commandsText(['arctic peers add INVITATION']), /# replace INVITATION .*\n {2}arctic peers add/);
-  t.notMatch(commandsText(['arctic peers add 10.0.0.2:8080']), /#/);
 });
 
 t.test('the same by hand, and as a file', async (t) => {
