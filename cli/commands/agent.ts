@@ -8,7 +8,9 @@ import type { Context } from '../context.ts';
 import { configurationFailure, Failure, usageFailure } from '../failure.ts';
 import type { Input } from '../parse/input.ts';
 import type { Step } from '../setup/files.ts';
+import { closeFirewall } from '../setup/firewall-undo.ts';
 import {
+  configDirOfUnit,
   installAgent,
   installCommand,
   parseSettings,
@@ -305,10 +307,11 @@ export const uninstall: Run = async (context, input) => {
   );
   const kernel = root === '' ? await cleanUp(context) : [];
   if (root === '') await stopBootGuard();
+  const closed = root === '' ? await closeFirewall(configDirOfUnit()) : [];
   const steps = uninstallAgent(root, purge);
   const reloaded = await withSystemd([['daemon-reload']], root);
   await show(context, {
-    steps: [...kernel, ...steps],
+    steps: [...kernel, ...closed, ...steps],
     systemd: [...stopped.systemd, ...reloaded.systemd],
     notDone: [...stopped.notDone, ...reloaded.notDone],
   });

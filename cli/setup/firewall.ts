@@ -9,6 +9,8 @@ import type { Plan, Work } from './answers.ts';
 import { type Asker, withWayBack } from './ask.ts';
 import { peersOf, readSites } from './carry-out.ts';
 import { networksIn } from './checks.ts';
+import { recordOpening } from './firewall-undo.ts';
+import { findRuntimeSettings } from './firewalld-runtime.ts';
 import { setForwardRules } from './forward-rules.ts';
 import { likelyOffice } from './lans.ts';
 import { diagnose } from './outcome.ts';
@@ -117,6 +119,16 @@ export async function openFirewall(
   const applies = needsApply && input.text('forward-rules') !== 'skip';
   if (commands.length === 0 && !applies) return [];
 
+  const reloads = commands.some((command) => command.endsWith('firewall-cmd --reload'));
+  const [lost] = reloads ? await findRuntimeSettings(COMMAND_TIMEOUT_MS) : [];
+  if (lost !== undefined) {
+    note(
+      `Note: setup has not changed firewalld, because the reload would drop runtime settings such as '${lost}'. ` +
+        "Keep them with 'firewall-cmd --runtime-to-permanent', or drop them with 'firewall-cmd --reload'. Then run setup again.",
+    );
+    return [];
+  }
+
   const { own } = await readSites(client);
   const agreed = await withWayBack(world.asker, async (asker) => {
     const isUndecided = forwards && first.undecidedLans.length > 0;
@@ -150,6 +162,7 @@ export async function openFirewall(
 
   for (const command of agreed) {
     context.terminal.status(`changing ${name} ...`);
+    recordOpening(work.configDir, command);
     const { code, output } = await runProgram('sh', ['-c', command], { timeoutMs: COMMAND_TIMEOUT_MS });
     context.terminal.status('');
     if (code === 0) continue;

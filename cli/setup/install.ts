@@ -106,6 +106,8 @@ function placesUnder(root: string, settings: Readonly<Record<string, string>>, f
   };
 }
 
+export const configDirOfUnit = (): string => placesUnder('', {}).configDir;
+
 /** Warnings of the lines in the installed settings file that have no effect. */
 export function settingsWarnings(root: string): readonly string[] {
   const { environmentFile: file, environmentText } = placesUnder(root, {});

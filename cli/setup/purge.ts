@@ -63,7 +63,7 @@ purge_user() {
 purge_agent() {
   purge_in "$1" purge_data
   purge_in "$2" purge_settings
-  purge_in "$2" purge_files recovery.token join.token admitted.token keep-old-defaults accept-breaks
+  purge_in "$2" purge_files recovery.token join.token admitted.token close-firewall.sh keep-old-defaults accept-breaks
   purge_in "$2" purge_guard
   # Either directory may lie inside the other.
   for directory in "$1" "$2" "$1"; do

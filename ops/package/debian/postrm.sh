@@ -14,6 +14,13 @@ remove_boot_guard() {
   purge_in "$(unit_directory 2)" purge_guard
 }
 
+# Setup has written the script. The administrator may have deleted a rule or the firewall since.
+close_firewall() {
+  [ -f "$1" ] || return 0
+  sh "$1" >/dev/null 2>&1 || true
+  rm "$1"
+}
+
 # dpkg deletes files that only the old version has after this script. Until then they would mask a gap in the new version.
 hide_old_files() {
   # After an interruption, a package without preinst comes here undated.
@@ -45,7 +52,10 @@ case "$1" in
     exit 1
     ;;
   remove)
-    if ! unit_is_foreign; then remove_boot_guard; fi
+    if ! unit_is_foreign; then
+      remove_boot_guard
+      close_firewall "$(unit_directory 2)/close-firewall.sh"
+    fi
     reload_units
     if is_set_up; then echo "The event log, keys and settings stay until the package is purged."; fi
     ;;

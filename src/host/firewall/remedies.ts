@@ -16,10 +16,16 @@ type Match = readonly [nft: string, iptables: string];
 
 const [OWN, MASK] = [MARK.own, MARK.kindMask].map((mark) => `0x${mark.toString(16)}`);
 const ACCEPT = 'If a service uses this host, accept that traffic.';
+const RELOAD_NOTE =
+  "The reload drops runtime settings. To keep them, first run 'firewall-cmd --runtime-to-permanent'.";
 const ESTABLISHED: Match = ['ct state established,related', '-m conntrack --ctstate ESTABLISHED,RELATED'];
 const LOOPBACK: Match = ['iifname lo', '-i lo'];
-const DOCKER_SCRIPT = '/etc/docker/arctic-rules.sh';
-const DOCKER_DROP_INS = '/etc/systemd/system/docker.service.d';
+const DOCKER_DIRECTORY = '/etc/docker';
+const DOCKER_SCRIPT = `${DOCKER_DIRECTORY}/arctic-rules.sh`;
+/** Docker's snap has a unit of its own, and no DOCKER_DIRECTORY. */
+const DOCKER_DROP_INS = ['docker', 'snap.docker.dockerd'].map(
+  (unit) => `/etc/systemd/system/${unit}.service.d`,
+);
 
 /** Accepts just before the refusing rule, so that all earlier rules still hold. `first` runs before that. */
 function accepting(
@@ -65,10 +71,13 @@ function dockerSteps(matches: readonly Match[], text: string): readonly Step[] {
     ...matches.map(([, match]) => `allow ${match}`),
   ];
   return [
-    asRoot(text, `printf '%s\\n' ${lines.map(shellWord).join(' ')} >${DOCKER_SCRIPT}; sh ${DOCKER_SCRIPT}`),
+    asRoot(
+      text,
+      `mkdir -p ${DOCKER_DIRECTORY}; printf '%s\\n' ${lines.map(shellWord).join(' ')} >${DOCKER_SCRIPT}; sh ${DOCKER_SCRIPT}`,
+    ),
     asRoot(
       'Run that script whenever Docker starts.',
-      `mkdir -p ${DOCKER_DROP_INS}; printf '[Service]\\nExecStartPost=-/bin/sh ${DOCKER_SCRIPT}\\n' >${DOCKER_DROP_INS}/arctic.conf; systemctl daemon-reload`,
+      `for d in ${DOCKER_DROP_INS.join(' ')}; do mkdir -p $d; printf '[Service]\\nExecStartPost=-/bin/sh ${DOCKER_SCRIPT}\\n' >$d/arctic.conf; done; systemctl daemon-reload`,
     ),
   ];
 }
@@ -85,7 +94,8 @@ export function forwardTunnels(
     undecided.length === 0
       ? ACCEPT
       : `${ACCEPT} Replace ${placeholder} an interface that may reach other sites: ${undecided.join(' or ')}.`;
-  if (program === 'firewalld') return [asRoot(text, connectZones(host, refusal.table, open))];
+  if (program === 'firewalld')
+    return [asRoot(`${text} ${RELOAD_NOTE}`, connectZones(host, refusal.table, open))];
   const outward = open.flatMap(({ link, cidrs }) => (cidrs.length > 0 ? link.name : []));
   const inward = open.map(({ link }) => link.name);
   if (program === 'ufw') {
@@ -153,7 +163,9 @@ export function forwardInternet(host: Host, refusal: Place, uplinks: readonly In
     const policy = ['--add-ingress-zone=arctic', '--set-target=ACCEPT'].map(
       (one) => `--policy=arctic-internet ${one}`,
     );
-    return [asRoot(text, permanently(['--new-policy=arctic-internet', ...zones, ...policy]))];
+    return [
+      asRoot(`${text} ${RELOAD_NOTE}`, permanently(['--new-policy=arctic-internet', ...zones, ...policy])),
+    ];
   }
   const matches = uplinks.flatMap(({ name }): readonly Match[] => [
     [`iifname arctun* oifname "${name}"`, `-i arctun+ -o ${shellWord(name)}`],
@@ -171,7 +183,10 @@ export function admitPeers(host: Host, { table }: Place, arrival: Interface, por
   const program = programOf(table);
   if (program === 'ufw') return names.map((name) => `ufw allow ${name}`).join('; ');
   const options = names.map((name) => `--add-port=${name}`).join(' ');
-  return program && permanently([`--zone=${zoneOf(host, table, arrival)} ${options}`]);
+  if (program === undefined) return undefined;
+  // Ports need no reload, which would drop the operator's runtime settings.
+  const change = `--zone=${zoneOf(host, table, arrival)} ${options}`;
+  return `firewall-cmd --permanent ${change}; firewall-cmd ${change}`;
 }
 
 /** Prerouting rules may run before conntrack. So a packet for this host passes there, and is dropped later unless it is a reply. */

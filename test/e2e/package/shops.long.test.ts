@@ -102,4 +102,8 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
 
   t.match(await asked('sites close shop17 --yes'), { removed_peers: { length: 1 } });
   t.match(await asked('sites list'), { length: 1 });
+  await spare.sh('dpkg -r arctic');
+  await hq.sh('arctic agent uninstall --yes');
+  for (const one of [spare, hq])
+    t.notMatch(await one.sh('ufw status'), /ALLOW/, 'uninstalling closes the firewall');
 });

@@ -1,5 +1,6 @@
 /** What doctor and setup conclude from the forward and input rules of a site's gateway. */
 import t from 'tap';
+import { undoOf } from '../../../cli/setup/firewall-undo.ts';
 import type { Configuration } from '../../../src/host/firewall/survey.ts';
 import { createKernel } from '../../../src/kernel/kernel.ts';
 import { makeSpaces } from '../netns.ts';
@@ -121,12 +122,14 @@ t.test("Docker's remedy uses DOCKER-USER, unless that would override a rule in F
     iptables -A FORWARD -j DOCKER-USER; iptables -A FORWARD -i lan0 -o guest0 -j ACCEPT; iptables -P FORWARD DROP`);
   const [found] = (await look()).kernel.obstacles;
   t.equal(found?.program, 'Docker');
-  const command = commandOf(found).replaceAll('/etc/docker', t.testdir());
+  const command = commandOf(found).replaceAll('/etc/docker', `${t.testdir()}/missing`);
   await sh(command);
   const rules = await sh('iptables -S');
   await sh(command);
   t.equal(await sh('iptables -S'), rules, 'a restart of Docker adds no rule');
   t.strictSame((await look()).kernel.obstacles, []);
+  await sh(`set +e; ${undoOf(command).join('; ')}`);
+  t.notMatch(await sh('iptables -S'), 'arctun', 'uninstalling removes the rules');
   await sh('iptables -F DOCKER-USER; iptables -A FORWARD -p tcp --dport 22 -j DROP');
   t.match(commandOf((await look()).kernel.obstacles[0]), '-A FORWARD -i lan0');
 });
