@@ -3,7 +3,7 @@
 import { stillProtected, withBlocked } from '../../projections/effect/blocked.ts';
 import { effectOf } from '../../projections/effect/effect.ts';
 import { type RoutedRoute, type Routing, routingOf } from '../../projections/effect/routing.ts';
-import { blockedAfter } from '../../projections/sites/blocked.ts';
+import { awaitedNetworks, blockedAfter } from '../../projections/sites/blocked.ts';
 import type { SitesView } from '../../projections/views.ts';
 import { atOnce } from '../../src/scheduling/slices.ts';
 import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
@@ -169,10 +169,14 @@ export function routingsOf(
     ...site,
     name: sites?.renamed.get(site.name) ?? site.name,
   }));
-  const blocked = (state.blocked ?? []).map(({ cidr, site_id }) => ({
+  const former = (state.blocked ?? []).map(({ cidr, site_id }) => ({
     cidr,
     site_id: (present.find(({ id }) => id === site_id)?.name ?? site_id) as SiteId,
   }));
+  // The cluster's list leaves out the networks of the sites that wait for a gateway.
+  const known = new Set(former.map(({ cidr }) => cidr));
+  const awaited = state.blocked ? awaitedNetworks(viewOf(present)) : [];
+  const blocked = [...former, ...awaited.filter(({ cidr }) => !known.has(cidr))];
   const blockedLater = state.blocked
     ? blockedAfter({ ...viewOf(present), blocked }, viewOf(sites?.after ?? []))
     : [];

@@ -83,10 +83,17 @@ export const withRemembered = (
 export function stillProtected(before: Routing, after: Routing): Routing {
   const byEntry = Map.groupBy(after, ({ entry }) => entry.id);
   const kept = new Map(after.map(({ service, routes }) => [service.id, routes]));
-  const changed = before.filter(
-    ({ service, routes, on_failure }) =>
-      on_failure === 'reject' && service.name !== BLOCKED_NAME && kept.get(service.id) !== routes,
-  );
+  const isBlock = ({ service }: RoutedService): boolean => service.name === BLOCKED_NAME;
+  const unreleased = wholeDestinations(after.filter(isBlock));
+  const changed = before.flatMap((one) => {
+    if (!isBlock(one))
+      return one.on_failure === 'reject' && kept.get(one.service.id) !== one.routes ? one : [];
+    // A host that stops being a gateway remembers the networks that the other gateways still block.
+    const routes = byEntry.get(one.entry.id)?.some(isBlock)
+      ? []
+      : one.routes.filter(({ dest_cidr }) => unreleased.has(dest_cidr));
+    return routes.length > 0 ? { ...one, routes } : [];
+  });
   const protectedBy = ({ routes }: RoutedService): readonly ProtectedNetwork[] =>
     routes.flatMap((route) => {
       const { dest_cidr: cidr, source_cidr: source, dest_site_id } = route;

@@ -14,6 +14,11 @@ type Gateway = Pick<PeerView, 'membership' | 'site_id'>;
 
 const keyOf = ({ cidr, site_id }: BlockedNetwork): string => `${site_id} ${cidr}`;
 
+export const awaitedNetworks = ({ all, layout }: SitesView): readonly BlockedNetwork[] =>
+  (layout ? all.filter(isWaiting) : []).flatMap(({ id, networks }) =>
+    networks.map((cidr) => ({ cidr, site_id: id })),
+  );
+
 export function blockedAfter(before: SitesView, after: SitesView): readonly BlockedNetwork[] {
   function hasLeft({ id, gateways }: SiteView, cidr: Cidr): boolean {
     const site = after.get(id);
@@ -33,16 +38,13 @@ export function blockedAfter(before: SitesView, after: SitesView): readonly Bloc
   const kept = [...before.blocked, ...left].filter(
     (one) => !granted.covers(one.cidr) && !connected.has(keyOf(one)),
   );
-  const awaited = (after.layout ? after.all.filter(isWaiting) : []).flatMap(({ id, networks }) =>
-    networks.map((cidr) => ({ cidr, site_id: id })),
-  );
-  return [...new Map([...kept, ...awaited].map((one) => [one.cidr, one])).values()];
+  return [...new Map([...kept, ...awaitedNetworks(after)].map((one) => [one.cidr, one])).values()];
 }
 
 /** The blocked networks that an operator can release. Those of a site that waits are connected when its gateway arrives. */
-export function formerNetworks({ all, blocked, layout }: SitesView): readonly BlockedNetwork[] {
-  const awaited = new Set(layout && all.filter(isWaiting).flatMap(({ networks }) => networks));
-  return blocked.filter(({ cidr }) => !awaited.has(cidr));
+export function formerNetworks(sites: SitesView): readonly BlockedNetwork[] {
+  const awaited = new Set(awaitedNetworks(sites).map(({ cidr }) => cidr));
+  return sites.blocked.filter(({ cidr }) => !awaited.has(cidr));
 }
 
 /** A site's own traffic to its former network was never carried, so its gateways do not block it. */
