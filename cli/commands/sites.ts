@@ -287,12 +287,14 @@ export const close: Run = async (context, input) => {
   const site = await findSite(client, input.arg(0));
   const { id, name, gateways } = site;
   const hosts = gateways.map((one) => one.name).join(' and ');
-  const question = printable(`Delete site ${name}${hosts && `, and remove ${hosts} from the cluster`}?`);
+  const question = printable(
+    `Delete site ${name}${hosts && `, and remove the peer${gateways.length > 1 ? 's' : ''} ${hosts}`}?`,
+  );
   const change = { method: 'POST', path: `/v1/sites/${id}/close`, question } as const;
   if (!(await mayChange(context, input, client, change))) return EXIT.success;
   const rules = await accessRulesOf(client);
   const closed = await client.post(change.path, {});
-  const text = `Site ${name} closed${hosts && `, and ${hosts} removed from the cluster`}.`;
+  const text = `Site ${name} closed.${hosts && ` Removed from the cluster: ${hosts}.`}`;
   await context.output.either(closed, () => `${printable(text)}\n${revokedLine(closed)}`);
   warnOfKept(context, closed);
   for (const note of siteDeletionNotes(site, rules, await accessRulesOf(client)))

@@ -74,7 +74,7 @@ export const admit: Run = async (context, input) => {
   const invitation = await client.post(`/v1/waiting-hosts/${host.id}/admit`, {
     body: { site: site.id, replaces: old?.id },
   });
-  const place = old ? `in place of ${old.name}` : 'as a gateway';
+  const place = old ? `in place of the gateway ${old.name}` : 'as a gateway';
   await context.output.either(invitation, () =>
     [
       `Admitted ${waitingHostText(host)}.`,

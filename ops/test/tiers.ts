@@ -70,6 +70,7 @@ const SLOW = [
   'simulation/cluster/hub-routes',
   'simulation/cluster/outage',
   'simulation/cluster/partition',
+  'simulation/cluster/shop-screens',
   'simulation/cluster/report',
   'simulation/cluster/interrupted-join',
   'simulation/cluster/last-copy',

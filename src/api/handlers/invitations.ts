@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { namesIn } from '../../../projections/names.ts';
 import { spelledNetworks } from '../../../projections/sites/mappings.ts';
 import type { InvitationView } from '../../../projections/views.ts';
-import { requireLicense } from '../../commands/gate.ts';
+import { requireFull, requireLicense } from '../../commands/gate.ts';
 import { countAdmitted, invitationState } from '../../commands/invitation-state.ts';
 import {
   decideAdmission,
@@ -132,9 +132,10 @@ export function invitationEndpoints(app: App, context: ApiContext): void {
     { schema: { params: WaitingHostParams, body: AdmitHostBody } },
     (request, reply) => {
       if (request.body.replaces !== undefined) requireReplaceScope(request.caller);
-      const { events } = executor.execute(commandOf(request), (now, at) =>
-        decideAdmitHost(now, context.waitingHosts.require(request.params.id), request.body, at),
-      );
+      const { events } = executor.execute(commandOf(request), (now, at) => {
+        requireFull(now, at, 'may not admit hosts');
+        return decideAdmitHost(now, context.waitingHosts.require(request.params.id), request.body, at);
+      });
       const created = events.find(({ type }) => type === 'invitation.created');
       return reply.code(201).send(resource(requireInvitation(views, created?.entity ?? '')));
     },

@@ -32,7 +32,14 @@ const NARROWINGS = ['sites update paris --networks 10.99.0.0/24', 'sites connect
 const REFUSED = ['routes update 1 --service web --ports 443', 'services delete web'];
 
 /** No file undoes these, so they come last, in this order. */
-const FINAL = ['peers replace', 'peers delete', 'peers remove-self', 'bootstrap', 'credentials rotate'];
+const FINAL = [
+  'peers replace',
+  'sites close',
+  'peers delete',
+  'peers remove-self',
+  'bootstrap',
+  'credentials rotate',
+];
 
 /** Without these, the search would pass on commands that are all refused. */
 const MUST_SUCCEED = ['sites delete', 'sites disconnect', 'services update', 'peers delete'];

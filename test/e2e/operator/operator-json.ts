@@ -1,6 +1,8 @@
 /** Every command of the table with `--json`, in an order in which each has something to show. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { askForWelcome } from '../../../src/identity/welcome.ts';
+import { systemRandom } from '../../../src/vocabulary/clock.ts';
 import type { World } from './operator-world.ts';
 
 /** What earlier runs have given, by name. */
@@ -30,6 +32,14 @@ const compose =
   (name: string, ...more: readonly string[]) =>
   (_: Memory, world: World) => [...more, at(world, name)];
 const addExit = (_: Memory, world: World) => [world.agent('exit').address];
+
+async function letHostWait(world: World): Promise<void> {
+  const { token } = JSON.parse((await world.entry(['peers', 'invite', '--uses', '1', '--json'])).stdout);
+  const key = JSON.parse((await world.agent('entry').request('GET', '/v1/welcome')).text);
+  const report = { secret_hash: `sha256:${'A'.repeat(43)}`, name: 'box', macs: [], lans: [] };
+  const body = askForWelcome(token.split('@')[0], key, systemRandom, report)?.request;
+  await world.agent('entry').request('POST', '/v1/welcome', { body });
+}
 
 interface Named {
   readonly id: string;
@@ -143,6 +153,10 @@ const SITES: readonly JsonRun[] = [
   { command: 'sites list' },
   { command: 'sites unlink', argv: put('far', 'third') },
   { command: 'sites delete', argv: put('third', '--yes') },
+  { command: 'sites create', argv: put('shop', '--networks', '10.91.32.0/24') },
+  { command: 'peers waiting', before: letHostWait },
+  { command: 'peers admit', argv: put('box', '--site', 'shop') },
+  { command: 'sites close', argv: put('shop', '--yes') },
   { command: 'sites rename', argv: put('far', 'far') },
   { command: 'access deny', argv: put('--from', 'near', '--to', 'far', '--ports', '23') },
   { command: 'access allow', argv: put('--from', '10.91.1.9', '--to', 'far', '--ports', '23') },

@@ -21,7 +21,7 @@ async function headOffice(t, uses = 2) {
   harness.log.append(
     [{ type: 'peer.updated', entity: harness.identity.peerId, data: { version: '2.0.0' } }],
     {
-      actor: { kind: 'system', id: null },
+      actor: { kind: 'system', id: null, address: null },
       correlationId: 'version',
     },
   );
@@ -70,7 +70,7 @@ t.test('a host gets nothing until it is admitted, and then only that host does',
   t.equal(log.head, head, 'waiting causes no event');
   t.match((await call('GET', '/v1/status')).body.waiting_hosts, [
     { id: ticket.host_id, address: '127.0.0.1', ...CLAIMS },
-    {},
+    CLAIMS,
   ]);
 
   t.match(await admit(ticket.host_id, 'shop17'), { status: 201, body: { role: 'limited', site: 'shop17' } });
@@ -151,7 +151,9 @@ t.test('setup waits for its line and its admission, and keeps only the admitted 
         meet: async (target) => (pauses % 2 ? meet(target) : { fault: { kind: 'address', text: 'no line' } }),
         readClaims: async () => CLAIMS,
         note() {},
-        onAdmitted: async () => void (renewals += 1),
+        async onAdmitted() {
+          renewals += 1;
+        },
         async sleep() {
           pauses += 1;
           const [host] = await waiting();
@@ -161,7 +163,7 @@ t.test('setup waits for its line and its admission, and keeps only the admitted 
       },
     );
   const own = await run();
-  t.match(await meet({ secret: own }), { welcome: {} });
+  t.match(await meet({ secret: own }), { welcome: { host_name: 'shop17' } });
   t.notMatch(readFileSync(path, 'utf8'), secret);
   t.strictSame([await run(), renewals], [own, 1], 'an interrupted join needs no second admission');
   await call('DELETE', `/v1/invitations/${admission.id}`);

@@ -1,5 +1,4 @@
 /** Advice fits the role and the credential of the host that prints it. */
-import { spawnSync } from 'node:child_process';
 import t from 'tap';
 import { fitToAsker } from '../../../cli/text/advice.ts';
 import { stepLines } from '../../../cli/text/steps.ts';

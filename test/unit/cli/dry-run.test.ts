@@ -96,6 +96,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
     'sites create': ['oslo-2 --networks 172.16.2.0/24', /newly carried: any -> 172\.16\.2\.0\/24 at bergen/],
     'sites update': ['bergen --networks 172.16.9.0/24', closed],
     'sites delete': ['bergen', closed],
+    'sites close': ['bergen', closed],
     'sites connect': ['--branches-reach hub', /Dry run: nothing was changed/],
     'sites link': ['bergen bodo', /different exit: any -> 172\.16\.3\.0\/24 at bergen/],
     'sites rename': ['bergen molde', /^Effect on traffic: none/],
