@@ -1,6 +1,8 @@
 /** `peers waiting` and `peers admit`. */
+import { spelledNetworks } from '../../projections/sites/mappings.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isCidr } from '../../src/vocabulary/net/cidr.ts';
+import { realPart } from '../../src/vocabulary/net/mapping.ts';
 import { overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import type { Answer } from '../answers.ts';
 import { pick } from '../client/resolve.ts';
@@ -83,10 +85,11 @@ export const admit: Run = async (context, input) => {
       .map((line) => `${printable(line)}\n`)
       .join(''),
   );
-  if (!host.lans.some((lan) => isCidr(lan) && site.networks.some((one) => overlaps(one, lan))))
+  const networks = spelledNetworks(site).map(realPart);
+  if (!host.lans.some((lan) => isCidr(lan) && networks.some((one) => overlaps(one, lan))))
     context.terminal.note(
       printable(
-        `Warning: the host reports no LAN in the networks of site ${site.name}, ${site.networks.join(', ')}. Check that it is the right host.`,
+        `Warning: the host reports no LAN in the networks of site ${site.name}, ${networks.join(', ')}. Check that it is the right host.`,
       ),
     );
   return EXIT.success;

@@ -20,7 +20,7 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
   const shared = join(lab.directory, 'shared');
   mkdirSync(shared);
   const machines = [];
-  for (const name of names) machines.push(await createMachine(lab, name, 13, { '/mnt': shared }, ['ufw']));
+  for (const name of names) machines.push(await createMachine(lab, name, 12, { '/mnt': shared }, ['ufw']));
   const [box, hq, spare] = machines;
   t.teardown(async () => {
     await Promise.all(machines.map((machine) => machine.powerOff()));
@@ -55,7 +55,7 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
     );
 
   await hq.sh(`arctic setup --unattended --name hq --connect-sites --open-firewall
-    arctic sites create shop17 --networks 10.91.1.0/24`);
+    arctic sites create shop17 --networks 10.91.1.0/24=10.201.17.0/24`);
   const { token } = await asked('peers invite --uses 2 --expires 90d');
   // The agent has run in the image, and left its keys there.
   await box.sh(
@@ -81,7 +81,7 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
   t.match(await box.attempt('ls /etc/arctic/license.json /etc/arctic/admitted.token'), { code: 2 });
 
   await hq.sh(`arctic peers admit ${ofBox.macs[0]} --site shop17`);
-  await isCarried('client', '10.91.1.2');
+  await isCarried('client', '10.201.17.2');
   await isDone(box);
   t.match(await hq.sh('arctic history'), /host \S+ \(10\.91\.20\.1.*admitted/s);
 
@@ -92,9 +92,9 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
     120_000,
   );
   await hq.sh(
-    `arctic sites update shop17 --networks 10.91.5.0/24; arctic peers admit ${ofSpare.id} --site shop17 --yes`,
+    `arctic sites update shop17 --networks 10.91.5.0/24=10.201.17.0/24; arctic peers admit ${ofSpare.id} --site shop17 --yes`,
   );
-  await isCarried('spare-lan', '10.91.5.2');
+  await isCarried('spare-lan', '10.201.17.2');
   await isDone(spare);
   t.match((await asked('sites list'))[1], { state: 'connected', gateways: [{ name: 'shop17' }] });
   t.equal(new Set([...cloned, ...(await keysOf(spare))]).size, 4, 'a clone has keys of its own');
