@@ -8,12 +8,14 @@ import { installedPath } from '../installation.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 
-/** The command line waits for 30 s. The state of 100,000 routes has 100 MB. */
+/** The command line waits for 30 s. */
 export const PAST_LIMITS = {
   ms: 25_000,
   heapMiB: 256,
   program: import.meta.url.endsWith('.ts') ? 'src/api/past/thread.ts' : 'dist/cli/past.cjs',
 };
+/** The heap's limit grows by this much for each change. A state has 1 KB a route, and a comparison holds three states and its answer. */
+const MIB_A_CHANGE = 6 / 1_024;
 /** V8 would let this part alone grow to 48 MiB. */
 const YOUNG_MIB = 12;
 /** A person's next question comes within this time. */
@@ -23,6 +25,7 @@ export function createPastThread(path: string, clock: Clock, limits = PAST_LIMIT
   let worker: Worker | undefined;
   let queue: Promise<unknown> = Promise.resolve();
   let cancelIdle = () => {};
+  let { heapMiB } = limits;
 
   async function stop(): Promise<void> {
     const running = worker;
@@ -31,8 +34,9 @@ export function createPastThread(path: string, clock: Clock, limits = PAST_LIMIT
     await running?.terminate();
   }
 
-  function start(): Worker {
-    const resourceLimits = { maxOldGenerationSizeMb: limits.heapMiB, maxYoungGenerationSizeMb: YOUNG_MIB };
+  function start({ changes }: ToThread): Worker {
+    heapMiB = limits.heapMiB + Math.floor(changes * MIB_A_CHANGE);
+    const resourceLimits = { maxOldGenerationSizeMb: heapMiB, maxYoungGenerationSizeMb: YOUNG_MIB };
     const started = new Worker(installedPath(limits.program), { workerData: { path }, resourceLimits });
     started.unref();
     return started.on('error', () => {
@@ -43,7 +47,7 @@ export function createPastThread(path: string, clock: Clock, limits = PAST_LIMIT
   async function exchange(message: ToThread, signal: AbortSignal): Promise<FromThread> {
     signal.throwIfAborted();
     cancelIdle();
-    worker ??= start();
+    worker ??= start(message);
     const asked = worker;
     const { promise, resolve, reject } = Promise.withResolvers<FromThread>();
     const fail = (error: NodeJS.ErrnoException) =>
@@ -64,11 +68,11 @@ export function createPastThread(path: string, clock: Clock, limits = PAST_LIMIT
     return reply;
   }
 
-  const excess = {
+  const excess = () => ({
     time: `takes longer than ${limits.ms / 1_000} s`,
-    memory: `needs more than ${limits.heapMiB} MiB of memory`,
+    memory: `needs more than ${heapMiB} MiB of memory`,
     answer: `has an answer of more than ${MAX_ANSWER_BYTES / 1_048_576} MiB`,
-  };
+  });
   return {
     stop,
     async ask(message, signal) {
@@ -76,11 +80,12 @@ export function createPastThread(path: string, clock: Clock, limits = PAST_LIMIT
       queue = turn.catch(() => {});
       const reply = await turn;
       if ('text' in reply) return JSON.parse(reply.text);
+      if ('bytes' in reply) return reply.bytes;
       if ('refusal' in reply)
         throw new ArcticError(reply.refusal.code, reply.refusal.message, reply.refusal.details);
       throw new ArcticError(
         'UNAVAILABLE',
-        `this question about the past ${excess[reply.exceeds]}, so the agent has stopped it. Ask about a shorter period or one site, or run 'arctic audit export --all' and query the bundle with --db.`,
+        `this question about the past ${excess()[reply.exceeds]}, so the agent has stopped it. Ask about a shorter period or one site, or run 'arctic audit export --all' and query the bundle with --db.`,
       );
     },
   };

@@ -40,6 +40,7 @@ async function measure(line: string): Promise<void> {
   const copyEnds = Object.fromEntries(
     log.read({ types: ['peer.admitted'] }).map(({ entity }) => [entity, null]),
   );
+  const changes = log.chains().find(({ stream }) => stream === 'config')?.seq;
   log.close();
   const thread = createPastThread(path, systemClock, {
     ...PAST_LIMITS,
@@ -51,7 +52,11 @@ async function measure(line: string): Promise<void> {
   const watch = setInterval(() => {
     peak = Math.max(peak, process.memoryUsage.rss());
   }, 10);
-  const message = { ...QUESTIONS[line], present: { now, networks: [], copyEnds, flushed: [] } } as ToThread;
+  const message = {
+    ...QUESTIONS[line],
+    changes,
+    present: { now, networks: [], copyEnds, flushed: [] },
+  } as ToThread;
   const answer = await thread?.ask(message, new AbortController().signal).finally(() => clearInterval(watch));
   const { user, system } = process.cpuUsage(cpu);
   const { entries, missing } = Object(answer);

@@ -44,7 +44,10 @@ export function askingAgent(deps: ApiDeps, directory: Directory): AskPast {
       copyEnds: Object.fromEntries(views.peers.list().map((peer) => [peer.id, copyEndOf(deps, peer)])),
       flushed: fetched.flatMap(({ id }) => ((copies.summaryOf(id)?.until ?? 0) >= begun ? id : [])),
     };
-    return pastThread?.ask({ name, question, present }, signal) ?? here(present)(name, question, signal);
+    const changes = log.chains().reduce((sum, { stream, seq }) => sum + (stream === 'config' ? seq : 0), 0);
+    return (
+      pastThread?.ask({ name, question, present, changes }, signal) ?? here(present)(name, question, signal)
+    );
   };
   return ask as AskPast;
 }

@@ -10,10 +10,13 @@ export interface ToThread {
   readonly name: QuestionName;
   readonly question: unknown;
   readonly present: Present;
+  /** The number of changes in the log. No past state has more items. */
+  readonly changes: number;
 }
 
 export type FromThread =
   | { readonly text: string }
+  | { readonly bytes: Uint8Array }
   | { readonly exceeds: 'time' | 'memory' | 'answer' }
   | { readonly refusal: Pick<ArcticError, 'code' | 'message' | 'details'> };
 

@@ -1,4 +1,4 @@
-/** The questions about the past that an agent answers in a thread of its own (thread.ts). Each takes and gives plain JSON. */
+/** The questions about the past that an agent answers in a thread of its own (thread.ts). Each takes plain JSON, and gives that or bytes. */
 
 import { driftAt } from '../../../projections/history/drift-history.ts';
 import { pointOf } from '../../../projections/history/episodes.ts';
@@ -11,6 +11,7 @@ import { clusterHistory } from './cluster.ts';
 import type { PastContext } from './context.ts';
 import { flowHistory } from './flow.ts';
 import { recordOfMember } from './members.ts';
+import { replayed } from './replay.ts';
 import { reportOf } from './report.ts';
 import { resourceHistory } from './resource.ts';
 import { flowAt } from './which.ts';
@@ -26,6 +27,7 @@ export const QUESTIONS = {
     const traffic = await inSlices(trafficDrift(log, directory.nameOf, moment), history.signal);
     return { ...found, drift: found.drift || traffic.length > 0, traffic };
   },
+  replay: replayed,
   report: reportOf,
   async record(
     past,

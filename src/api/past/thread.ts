@@ -54,9 +54,10 @@ async function answer(message: ToThread): Promise<FromThread> {
   // The question sees one state of the log.
   db.exec('BEGIN');
   try {
-    const text = JSON.stringify(
-      await QUESTIONS[message.name](await contextOf(message), message.question as never),
-    );
+    const found = await QUESTIONS[message.name](await contextOf(message), message.question as never);
+    // The heap limits the size of these.
+    if (found instanceof Uint8Array) return { bytes: found };
+    const text = JSON.stringify(found);
     return text.length > MAX_ANSWER_BYTES ? { exceeds: 'answer' } : { text };
   } catch (error) {
     if (!(error instanceof ArcticError)) throw error;
@@ -66,7 +67,7 @@ async function answer(message: ToThread): Promise<FromThread> {
   }
 }
 
-parentPort?.on(
-  'message',
-  (message: ToThread) => void answer(message).then((one) => parentPort?.postMessage(one)),
-);
+parentPort?.on('message', async (message: ToThread) => {
+  const reply = await answer(message);
+  parentPort?.postMessage(reply, 'bytes' in reply ? [reply.bytes.buffer as ArrayBuffer] : []);
+});

@@ -22,6 +22,7 @@ const message = {
   name: 'problems',
   question: { since: { first: 0, last: 0 }, until: { first: now, last: now } },
   present: { now, networks: [], copyEnds: {} },
+  changes: 0,
 } as const;
 
 function threadWith(t, limits = {}) {
@@ -31,7 +32,7 @@ function threadWith(t, limits = {}) {
     ...limits,
   });
   t.teardown(thread.stop);
-  return (signal = new AbortController().signal) => thread.ask(message, signal);
+  return (signal = new AbortController().signal, other = {}) => thread.ask({ ...message, ...other }, signal);
 }
 
 t.test('the thread reads the log of a running agent, and outlasts a client that leaves', async (t) => {
@@ -43,6 +44,12 @@ t.test('the thread reads the log of a running agent, and outlasts a client that 
   await left.catch(() => {});
   log.append([agentStopped('upgrade')], operator);
   t.match((await ask()).downtimes, [{ cause: 'agent_stopped' }]);
+});
+
+t.test('a replayed state comes as bytes, and the heap grows with the changes', async (t) => {
+  const replay = { name: 'replay', question: { basis: 'made' }, changes: 50_000 };
+  const bytes = await threadWith(t, { heapMiB: 4 })(undefined, replay);
+  t.match(JSON.parse(new TextDecoder().decode(bytes)), { state: { routes: [] } });
 });
 
 t.test('a question that exceeds a limit ends only its thread', async (t) => {
