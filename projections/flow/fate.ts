@@ -8,7 +8,7 @@ import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
 import { denialText } from '../../src/vocabulary/text/access-text.ts';
 import { shellWord } from '../../src/vocabulary/text/shell-word.ts';
 import type { FLOW_OUTCOMES } from '../../src/vocabulary/verdict.ts';
-import { lookUpAccess } from '../access/lookup.ts';
+import { type AccessLookup, lookUpAccess } from '../access/lookup.ts';
 import { keptSourcesAt } from '../desired/kept-sources.ts';
 import { hostCidr, type LocalNetwork } from '../desired/local-networks.ts';
 import { exitsOf } from '../desired/relevant.ts';
@@ -40,6 +40,14 @@ export interface FlowFate {
   readonly services?: readonly ServiceId[];
   /** Of an allowed flow: it leaves unencrypted while its exits are down. */
   readonly bypasses?: boolean;
+  /** The keys of the route and of the access rules that decide. */
+  readonly decidedBy?: readonly string[];
+}
+
+interface Asked extends EntryFacts {
+  readonly entry: PeerId;
+  readonly traffic: Question;
+  readonly via: PeerId | undefined;
 }
 
 const denied = (why: string): FlowFate => ({ outcome: 'denied', text: `rejected: ${why}`, needs: [] });
@@ -95,13 +103,26 @@ export function* fateOf(
   views: Views,
   entry: PeerId,
   traffic: Question,
-  { networks, masqueraded }: EntryFacts,
+  facts: EntryFacts,
   known?: Lookup,
   via?: PeerId,
 ): Work<FlowFate> {
-  const { winner, blocked } = known ?? (yield* lookUpRoute(views, entry, traffic, networks));
+  const found = known ?? (yield* lookUpRoute(views, entry, traffic, facts.networks));
+  const { winner } = found;
   const access =
     via && !winner ? undefined : lookUpAccess(views, via ?? entry, traffic, winner !== undefined);
+  return {
+    ...fateBy(views, { entry, traffic, via, ...facts }, found, access),
+    decidedBy: [winner?.route, access?.rule, access?.overrides].flatMap((one) => one?.key ?? []),
+  };
+}
+
+function fateBy(
+  views: Views,
+  { entry, traffic, via, networks, masqueraded }: Asked,
+  { winner, blocked }: Lookup,
+  access: AccessLookup | undefined,
+): FlowFate {
   if (access?.denied) return denied(access.rule ? denialText(access.rule) : 'denied by an access rule');
   if (winner === undefined)
     return blocked

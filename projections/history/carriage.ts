@@ -50,7 +50,7 @@ export class Carriage {
     { readonly faults: Faults; readonly times: Partial<Record<keyof Faults, number>> }
   >();
   readonly #bypassedTunnels = new Set<string>();
-  readonly #knownRows = new WeakSet<PeerView>();
+  readonly #knownRows = new WeakSet<PeerView | ServiceView>();
 
   constructor(local: PeerId, claims: readonly Claim[]) {
     this.#local = local;
@@ -171,7 +171,12 @@ export class Carriage {
     if (changed.has(this.#local)) return services;
     return [...services].filter((id) => {
       const service = this.#entering(id);
-      return service === undefined || namedExits(service).some((exit) => changed.has(exit));
+      // A change of the sites may have made or changed a connection.
+      if (service === undefined || !this.#knownRows.has(service)) {
+        if (service) this.#knownRows.add(service);
+        return true;
+      }
+      return namedExits(service).some((exit) => changed.has(exit));
     });
   }
 

@@ -161,7 +161,7 @@ export function groupsOf(account: Account, roster: RosterIndex): readonly Group[
           isSame &&
           (item.problem.isAftermath || cause.hub?.service === item.hub?.service)
         : reach === 'host' || isSame || roster.endsOf(item.subject, item).includes(cause.subject ?? '');
-    return reaches && mayCause(cause, cause.problem, item);
+    return reaches && !roster.isNewerThan(item.subject, cause) && mayCause(cause, cause.problem, item);
   }
 
   function causeOf(item: Item): Item | undefined {

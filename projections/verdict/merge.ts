@@ -294,7 +294,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     for (const report of [...open].sort((a, b) => isAftermath(a) - isAftermath(b))) {
       const fitting = index.near(report, DETECTION_SPREAD_MS).filter(({ draft, span, problem }) => {
         const link = report.root.problem.follows?.[draft.cause === 'clock_stepped' ? 'clock' : fault];
-        if (link === undefined) return false;
+        if (link === undefined || roster.isNewerThan(report.root.subject, draft)) return false;
         const isInTime =
           problem.acts === 'at_edges' ? mayCause(draft, problem, report) : mayFollow(span, report);
         return isInTime && isLinked(link, draft, report);

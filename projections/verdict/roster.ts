@@ -207,6 +207,9 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       }
     },
     membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),
+    /** A fault that had ended before a service or a member existed explains nothing about it. */
+    isNewerThan: (id: string | null, fault: Span): boolean =>
+      startOf(things.get(id ?? '') ?? NEVER) > endOf(fault),
     /** `slackMs`: the peer may also have left so much later. */
     hasLeft(id: string, when: When, slackMs = 0): boolean {
       const member = things.get(id);

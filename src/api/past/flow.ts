@@ -1,7 +1,8 @@
 /** When one flow was allowed, denied or down, and which change began each period. */
 import type { StoredEvent } from '../../../events/envelope.ts';
+import { isExplanation } from '../../../events/explanation.ts';
 import { entryOf } from '../../../projections/flow/entry.ts';
-import { fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
+import { type FlowFate, fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
 import { type Edge, flowPeriods, type Outage } from '../../../projections/flow/periods.ts';
 import { hostStates } from '../../../projections/history/hearing.ts';
 import { changeOf } from '../../../projections/history/outline.ts';
@@ -24,6 +25,15 @@ export interface FlowQuestion extends Pick<ClusterQuestion, 'since' | 'until' | 
 
 const MAX_PERIODS = 1_000;
 
+/** One request may change many rules and routes. Only those that decide the flow, before it or after it, are its cause. */
+function causesIn(events: readonly StoredEvent[], before: FlowFate | undefined, after: FlowFate) {
+  const deciding = new Set([...(before?.decidedBy ?? []), ...(after.decidedBy ?? [])]);
+  const changes = events.filter((one) => !one.type.startsWith('cluster.lock_') && !isExplanation(one));
+  const causes = changes.filter(({ entity }) => deciding.has(entity));
+  const others = changes.filter(({ entity }) => !/^(rule|rte)_/.test(entity));
+  return causes.length + others.length > 0 ? [...causes, ...others] : changes;
+}
+
 export async function flowHistory(past: PastContext, { traffic, masqueraded, ...range }: FlowQuestion) {
   const { log, views, networks, history } = past;
   const { collected, merged, isWhole } = await collectPast(past, { ...range, limit: 0 });
@@ -45,8 +55,9 @@ export async function flowHistory(past: PastContext, { traffic, masqueraded, ...
     const entry = entryOf(fold, log.origin, traffic.source, attached);
     const facts = entry === log.origin ? { networks, masqueraded } : NO_FACTS;
     const fate = await inSlices(fateOf(fold, entry, traffic, facts), history.signal);
-    if (JSON.stringify(fate) !== JSON.stringify(edges.at(-1)?.fate))
-      edges.push({ ms, fate, change: events.filter(({ type }) => !type.startsWith('cluster.lock_')) });
+    const before = edges.at(-1)?.fate;
+    if (JSON.stringify(fate) !== JSON.stringify(before))
+      edges.push({ ms, fate, change: causesIn(events, before, fate) });
   }
 
   const gateways = new Set<string>(edges.flatMap(({ fate }) => fate.needs.flatMap((one) => one.gateways)));

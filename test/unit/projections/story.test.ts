@@ -144,6 +144,19 @@ t.test('a crash is one incident, although no other member has named the host', a
   );
 });
 
+t.test('a crash explains nothing about a service that was created after it', async (t) => {
+  const accounts = {
+    ...{ hq: {}, depot: {}, dr: {} },
+    shop: { downtimes: [down('agent_crashed', 95, 120)], periods: [period('web', 'lingering', 126, 140)] },
+  };
+  const blamed = (created: number) => {
+    const services = roster.services.map((one) => ({ ...one, from: time(created) }));
+    const [crash] = story(accounts, { ...roster, services }).incidents;
+    return crash.services.map(({ name }) => name);
+  };
+  t.strictSame([blamed(0), blamed(125)], [['web'], []]);
+});
+
 t.test('both ends of a dead uplink blame each other, and the isolated one is at fault', async (t) => {
   const twice = (peer: string) => [lost(peer, 130, 200), lost(peer, 1_030, 1_100)];
   t.strictSame(
