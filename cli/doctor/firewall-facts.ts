@@ -62,7 +62,7 @@ export async function firewallFacts(
   try {
     const {
       gaps: unchecked,
-      closed: _closed,
+      closed,
       undecidedLans: _lans,
       isolatedLans: _isolated,
       ...found
@@ -76,7 +76,7 @@ export async function firewallFacts(
         services ? askConfiguration(client) : { appliesForwardRules: true, routes: [] },
     });
     gaps.push(...unchecked);
-    return { ...found, kernel: { ...kernel, ...found.kernel } };
+    return { ...found, kernel: { ...kernel, ...found.kernel, ...(closed.length > 0 && { closed }) } };
   } catch (error) {
     gaps.push(`firewall: ${toFailure(error).message}`);
     return {};

@@ -109,12 +109,29 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
   }
   const outages = new Map(sites.map(({ id }) => [id, outageOf(id)]));
 
+  /**
+   * The sites whose links to the hub fail, if the hub is the likely cause: they are several, and the majority. An idle link notices an
+   * outage late, and its tunnel first. Tunnels alone prove nothing, because each site may block UDP itself.
+   */
+  function leftHub(hub = layout?.hub_id ?? ''): readonly string[] {
+    const inward = to.get(hub) ?? [];
+    const failing = inward.filter(
+      ({ exit_id, faults }) =>
+        exit_id !== hub ||
+        faults.some((one) => !one.hub && ['exit_down', 'tunnel_blocked'].includes(one.cause)),
+    );
+    const isCause =
+      failing.length > Math.max(1, inward.length / 2) && failing.some(({ exit_id }) => exit_id !== hub);
+    return isCause ? failing.map(({ from_id }) => from_id) : [];
+  }
+
   return {
     own,
     /** This host's link to the hub. */
     ownLink,
     /** The hub, and then its standby. */
     hubs: [layout?.hub_id, layout?.standby_hub_id].flatMap((id) => id ?? []),
+    leftHub: leftHub(),
     reachesNobody: !sites.some((site) => site !== own && site.gateways.some(isGatewayUp)),
     inUse,
     isUp: isGatewayUp,

@@ -90,13 +90,19 @@ function ofHubLink({ id }: Site, { ownLink, atHub, nameOf }: SiteIndex): Health 
   return hub && atHub(id).some(isOutage) ? health('degraded', `no link to ${nameOf(hub)}`) : undefined;
 }
 
-/** The fault of a link with a hub belongs to the branch. A link with a lost site says nothing about this one. */
-function ofLinks({ id }: Site, { hubs, from, to, isLost, nameOf }: SiteIndex): Health | undefined {
+/** The fault of a link with a hub belongs to the branch, unless most sites have it. A link with a lost site says nothing about this one. */
+function ofLinks({ id }: Site, { hubs, leftHub, from, to, isLost, nameOf }: SiteIndex): Health | undefined {
   const [hub] = hubs;
+  if (id === hub && leftHub.length > 0)
+    return health('degraded', `no link to ${listText(leftHub.map(nameOf), 2)}`);
+  // A branch without any exit is down, whoever is at fault.
+  const isExcused =
+    leftHub.length > 0 && (hubs.includes(id) || from(id).every(({ exit_id }) => exit_id !== null));
   const rank = (site: string): number => (hubs.includes(site) ? hubs.indexOf(site) : hubs.length);
   const [worst] = [...from(id), ...to(id)]
     .map((link) => ({ link, far: link.from_id === id ? link.to_id : link.from_id, fault: ownFault(link) }))
     .filter(({ link, far, fault }) => (fault || isOnFallback(link)) && rank(far) <= rank(id) && !isLost(far))
+    .filter(({ far }) => far !== hub || !isExcused)
     .sort((a, b) => rank(a.far) - rank(b.far) || Number(!a.fault) - Number(!b.fault));
   if (worst === undefined) return undefined;
   const { far, fault } = worst;
@@ -110,12 +116,14 @@ function ofLinks({ id }: Site, { hubs, from, to, isLost, nameOf }: SiteIndex): H
 
 /** The gateway in use reports that it passes no traffic. */
 function ofGateway({ id }: Site, inUse: Gateway, { incidentsAt }: SiteIndex): Health | undefined {
-  const [found] = incidentsAt(id).flatMap(({ cause, severity, site_ids, from }) => {
-    const [worst, text] = (site_ids.includes(inUse.id) && problemOf(cause).site) || [];
-    const state = worst && severity !== 'critical' ? 'degraded' : worst;
-    return state ? health(state, text, state === 'down' ? from : null) : [];
+  const found = incidentsAt(id).flatMap(({ cause, severity, site_ids, from }) => {
+    const [worst, text, ofWarning = text] = (site_ids.includes(inUse.id) && problemOf(cause).site) || [];
+    if (worst === undefined) return [];
+    return severity === 'critical'
+      ? health(worst, text, worst === 'down' ? from : null)
+      : health('degraded', ofWarning);
   });
-  return found;
+  return found.find(({ state }) => state === 'down') ?? found[0];
 }
 
 /** The site has lost a gateway or an uplink that it can do without. */

@@ -216,7 +216,8 @@ export function wireEnforcement(
       return {
         ...guard.facts(),
         lost: (guarded_exit ?? guarded_peers) && inner.networks.current().filter(({ isLost }) => isLost),
-        lostLans: inner.lostLans.current(),
+        lostLans: inner.lostLans.current().lost,
+        hasOtherLans: !inner.lostLans.current().isWhole,
         unknown: inner.unknown(),
         unrouted: guarded_exit ? inner.unrouted() : [],
       };

@@ -16,7 +16,7 @@ import {
   unknownNetworks,
   unroutedNetworks,
 } from '../desired-state/inner-networks.ts';
-import { type LostLan, lostLans } from '../desired-state/lost-lans.ts';
+import { lostLans, NO_LOST_LANS } from '../desired-state/lost-lans.ts';
 import { observed } from '../desired-state/observed.ts';
 import type { HostSnapshot } from '../host/snapshot.ts';
 import type { Cidr, PeerId } from '../vocabulary/brand.ts';
@@ -60,7 +60,7 @@ function declaredFor(views: Views, local: PeerId): Declared & Record<'site' | 'd
 export function createInnerNetworks({ memory, views, localPeer, logger }: InnerNetworkDeps) {
   const networks = observed<readonly KnownNetwork[]>(JSON.parse(memory.get() ?? '[]'));
   const defaults = observed<DefaultRoutes>({ interfaces: [], routed: [] });
-  const lost = observed<readonly LostLan[]>([]);
+  const lost = observed(NO_LOST_LANS);
   let unknown: readonly Cidr[] = [];
   let unrouted: readonly Cidr[] = [];
   let last: { readonly routing: Picture; readonly declared: Declared } | undefined;

@@ -148,7 +148,7 @@ export interface KernelFacts {
   readonly closedInputs: readonly PortRule[];
   /** Chains of the host's own firewall that refuse what they do not know, and know nothing of what the agent carries. */
   readonly obstacles: readonly FirewallObstacle[];
-  /** The obstacles pass no client in these directions. Only the agent sets it, and it omits all lesser obstacles. */
+  /** The obstacles pass no client in these directions. Without it, the agent omits the obstacles. */
   readonly closed?: readonly Direction[];
 }
 
@@ -626,7 +626,9 @@ export interface GuardFacts {
   readonly full: boolean;
   /** The inner networks that have no route now. */
   readonly lost?: readonly { readonly cidr: string; readonly interface: string }[] | undefined;
-  /** Set while this gateway can deliver to no network of its site. */
+  /** This gateway still delivers to a network of its site. */
+  readonly hasOtherLans?: boolean;
+  /** The networks of its site to which this gateway has lost the way. */
   readonly lostLans?: readonly {
     readonly cidr: string;
     readonly interface: string;

@@ -64,8 +64,8 @@ export interface Problem<Code extends string = string> {
   readonly downtime?: 'sure' | 'possible';
   /** The fate of the service's traffic, for a condition without a period. */
   readonly fate?: 'fallback' | 'failed';
-  /** The state of the gateway's site while the condition is critical, and the words for it. */
-  readonly site?: readonly [state: 'down' | 'degraded', text: string];
+  /** The state of the gateway's site while the condition is critical, and the words for it. A warning degrades the site. */
+  readonly site?: readonly [state: 'down' | 'degraded', text: string, ofWarning?: string];
   /** The host also tells the limited members whose exit it is: all of them, or those whose internet traffic it takes. */
   readonly concerns?: 'entries' | 'internet';
   /** An outage leaves this behind, and it says less than the outage itself. */
@@ -234,7 +234,11 @@ const OF_CONDITIONS = {
   'peer-changes-held': { ...clock, ...hiddenBy('peer-clock-skew') },
   'clock-behind-log': { ...clock, ...hiddenBy('database-damaged') },
 
-  'site-lan-unreachable': { fault: 'gateway', concerns: 'entries', site: ['down', 'LAN unreachable'] },
+  'site-lan-unreachable': {
+    fault: 'gateway',
+    concerns: 'entries',
+    site: ['down', 'LAN unreachable', 'a LAN is unreachable'],
+  },
   'host-firewall-obstructs': {
     ...hiddenBy('host-no-privilege'),
     ...({ fault: 'gateway', concerns: 'entries', site: ['down', 'blocked by its firewall'] } as const),

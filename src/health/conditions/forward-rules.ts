@@ -36,7 +36,7 @@ export const FIREWALL_OBSTRUCTS: Condition = {
   severity: 'warning',
   area: 'kernel',
   summary:
-    "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables. The agent reports it as 'critical' while no client gets in or out.",
+    "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables. The severity is 'critical' while no client gets in or out.",
   symptoms: ['Traffic is not being routed', 'Connection timeout'],
   detect({ kernel }) {
     const { obstacles, closed } = kernel ?? {};

@@ -129,6 +129,11 @@ const cutOff = ({ site, address, partner }: PairFacts): Instance => ({
 
 type LostLan = NonNullable<GuardFacts['lostLans']>[number];
 
+const RETIRE_PART = asRoot(
+  'If you retired a part of a wider network, add a static route to that part and delete it again. The agent then forgets the part.',
+  'ip route add CIDR via GATEWAY',
+);
+
 function lanFault({ cidr, interface: name, fault, isBehindRouter }: LostLan) {
   const device = shellWord(name);
   if (fault === 'interface_down')
@@ -149,7 +154,7 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'services',
     summary:
-      "A gateway has lost its route or its link to all networks of its site. The severity is 'warning' while its partner holds the shared address.",
+      "A gateway has lost its route or its link to the networks of its site. The severity is 'warning' if it still reaches one of them, or while its partner holds the shared address.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     detect({ guard, siteFacts }) {
       if (guard === undefined) return undefined;
@@ -159,17 +164,26 @@ export const SITE_CONDITIONS: readonly Condition[] = [
       );
       const site = siteFacts?.own;
       if (site === undefined || faults.length === 0) return [];
+      const part =
+        guard.hasOtherLans &&
+        guard.lostLans
+          ?.slice(0, 3)
+          .map(({ cidr }) => cidr)
+          .join(', ');
       return [
         {
-          text: `this gateway cannot deliver to site ${site.name}: ${faults.map(({ text }) => text).join('; ')}.`,
+          // The loss of the remaining networks is then a condition of its own, with its own times.
+          ...(part && { subject: part }),
+          text: `this gateway cannot deliver to ${part ? `${part} at ` : ''}site ${site.name}: ${faults.map(({ text }) => text).join('; ')}.`,
           steps: [
             ...faults.map((one) => one.step),
             asFullMember(
               'If the site has other networks now, list them.',
               `arctic sites update ${shellWord(site.name)} --networks CIDRS`,
             ),
+            ...(part ? [RETIRE_PART] : []),
           ],
-          ...(site.isStandby && { severity: 'warning' as const }),
+          ...((part || site.isStandby) && { severity: 'warning' as const }),
         },
       ];
     },
