@@ -94,25 +94,32 @@ export function createConditionWatch({
     if (events.length > 0) write(events);
   }
 
-  const looks = recurring(clock, LOOK_MS, () => {
+  function look(): void {
     // The last evaluation may be many seconds old, and one glimpse of a condition must not confirm itself.
     if (clock.monotonic() >= Math.max(due, isIdle() ? dueIfIdle : 0) || history.isAboutToRecord())
       attempt(evaluateAll);
     attempt(() => review(record));
-  });
+  }
+  const looks = recurring(clock, LOOK_MS, look);
+  let isRunning = false;
 
   return {
-    start: looks.start,
+    start(): void {
+      isRunning = true;
+      looks.start();
+    },
     /** Ends a rest. The evaluation dates an outage's start and end, and the full members wait for it. */
     wake(): void {
       [due, dueIfIdle] = [dueIfWoken, 0];
     },
-    /** The next look evaluates, whatever that costs. */
+    /** Evaluates at once, whatever that costs, because the evaluation dates the condition. */
     hurry(): void {
       [due, dueIfIdle, dueIfWoken] = [0, 0, 0];
+      clock.after(0, () => isRunning && look());
     },
     /** Never throws. */
     stop(): void {
+      isRunning = false;
       looks.stop();
       attempt(() => review(recordAtOnce, history.finish));
     },

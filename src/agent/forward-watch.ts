@@ -9,7 +9,7 @@ import type { FirewallDeps } from '../host/firewall/reader.ts';
 import { type Configuration, type SurveyOptions, surveyFirewall } from '../host/firewall/survey.ts';
 import type { Kernel } from '../kernel/contract.ts';
 import { recurring } from '../scheduling/recurring.ts';
-import { createTimeShare } from '../scheduling/time-share.ts';
+import { createTimeShare, type TimeShare } from '../scheduling/time-share.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Clock } from '../vocabulary/clock.ts';
 
@@ -25,7 +25,7 @@ const POLL_MS = 2_000;
 const SETTLE_MS = 100;
 /** iptables-legacy and the interfaces change without a new generation of the ruleset. */
 const RECHECK_MS = 60_000;
-/** Checks take at most this share of the time. */
+/** The polls take at most this share of the time. The commits of other programs have as much, so that no poll delays their check. */
 const CHECK_SHARE = 1 / 200;
 /** On a busy host a check takes long, and the share alone would delay the alarm by minutes. */
 const MAX_REST_MS = 20_000;
@@ -56,14 +56,15 @@ export function createForwardWatch(
   options: Pick<SurveyOptions, 'ports' | 'parentInterface'>,
   { kernel, clock, views, logger }: ForwardWatchDeps,
 ) {
-  const share = createTimeShare(CHECK_SHARE, MAX_REST_MS);
+  const ofPolls = createTimeShare(CHECK_SHARE, MAX_REST_MS);
+  const ofCommits = createTimeShare(CHECK_SHARE, MAX_REST_MS);
   const found = observed<Pick<KernelFacts, 'obstacles' | 'closed'>>({ obstacles: [] });
   let unwatch: (() => void) | undefined;
   let cancel: (() => void) | undefined;
   let last = { inputs: [] as readonly unknown[], at: Number.NEGATIVE_INFINITY };
   let turn: Promise<void> | undefined;
 
-  async function check(): Promise<void> {
+  async function check(share: TimeShare): Promise<void> {
     const inputs = [await kernel.nft.generation(), views.services.list(), views.peers.list()];
     const at = clock.monotonic();
     if (inputs.every((one, index) => one === last.inputs[index]) && at - last.at < RECHECK_MS) return;
@@ -77,15 +78,15 @@ export function createForwardWatch(
     found.set(closed.length > 0 ? { obstacles, closed } : { obstacles: [] });
     share.spend(at, clock.monotonic() - at);
   }
-  function look(): void {
+  function look(share: TimeShare): void {
     if (clock.monotonic() < share.restUntil()) return;
-    turn ??= check()
+    turn ??= check(share)
       .catch((error: unknown) => logger.debug({ err: error }, 'could not check the firewall'))
       .finally(() => {
         turn = undefined;
       });
   }
-  const poll = recurring(clock, POLL_MS, look);
+  const poll = recurring(clock, POLL_MS, () => look(ofPolls));
 
   return {
     /** Has no obstacle while some client gets through in each direction. */
@@ -94,15 +95,18 @@ export function createForwardWatch(
       poll.start();
       unwatch = kernel.watch(({ subsystem }) => {
         if (subsystem !== 'nftables') return;
-        cancel ??= clock.after(SETTLE_MS, () => {
+        cancel ??= clock.after(SETTLE_MS, async () => {
+          // A check that is under way may have read the former rules.
+          await turn;
           cancel = undefined;
-          look();
+          if (unwatch) look(ofCommits);
         });
       });
     },
     async stop(): Promise<void> {
       poll.stop();
       unwatch?.();
+      unwatch = undefined;
       cancel?.();
       await turn;
     },
