@@ -144,7 +144,8 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
       grewAt: now,
       readings,
       isReported,
-      since: known && (known.isReported || known.held > 0) ? known.since : since,
+      // A run keeps its own beginning. The next run must not inherit it, because the report tells counts apart by their beginnings.
+      since: known && known.held > 0 ? known.since : since,
       explainedAt: isDue ? now : known?.explainedAt,
     };
     streaks.set(key, { ...streak, held: isReported || !isSettled ? 0 : held });

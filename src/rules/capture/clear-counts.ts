@@ -43,6 +43,7 @@ import {
   isOriginal,
   isRedirected,
   isReply,
+  isTrial,
   loadTcpFlags,
   matchCtKind,
   matchIntoTunnel,
@@ -158,6 +159,14 @@ const dialChain = (classes: readonly ClassHead[]): NftChain => ({
 });
 
 const passedOn = (bypass: Bypass): readonly NftRule[] => [
+  ...(bypass === 'never'
+    ? []
+    : [
+        {
+          comment: 'a trial ends in a queue',
+          expressions: [...matchInputInterface(DEVICES), ...isTrial, accept],
+        },
+      ]),
   ...(bypass === 'now'
     ? [{ comment: 'a new dial', expressions: [...isDial, ...matchSyn('=='), jumpTo(DIALED)] }]
     : []),

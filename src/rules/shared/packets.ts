@@ -336,3 +336,13 @@ export const matchAccepted = (...load: readonly NftExpression[]): readonly NftEx
   maskRegister(hostWord(MARK.numberMask & MARK.dialMask)),
   compare('!=', hostWord(0)),
 ];
+
+/** `kTrialSequence` of the relay. */
+const TRIAL_SEQUENCE = '41524354';
+
+/** A SYN with which the relay tries the forward rules (tunnel/connections.ts). It never leaves the host. */
+export const isTrial: readonly NftExpression[] = [
+  ...matchSyn('=='),
+  loadPayload('transport', 4, 4),
+  compare('==', TRIAL_SEQUENCE),
+];

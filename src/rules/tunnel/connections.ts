@@ -15,11 +15,9 @@ import type {
   NftSet,
 } from '../../kernel/contract.ts';
 import {
-  compare,
   goTo,
   jumpTo,
   loadMeta,
-  loadPayload,
   lookupMap,
   matchCtLabel,
   matchCtLabels,
@@ -35,6 +33,7 @@ import {
   dropRestoredMark,
   isOriginal,
   isReply,
+  isTrial,
   matchKind,
   matchSyn,
   matchSynAck,
@@ -46,9 +45,6 @@ import { tally, tallyMap } from '../shared/tally.ts';
 import { LABEL, LOCAL_DELIVERY, MARK } from '../state.ts';
 import { TUNNELS } from './twins.ts';
 
-/** `kTrialSequence` of the relay. */
-const TRIAL_SEQUENCE = '41524354';
-
 export interface TrialQueue {
   readonly kind: NftQueueKind;
   readonly number: number;
@@ -59,12 +55,6 @@ const rule = (comment: string, ...expressions: readonly NftExpression[]): NftRul
   comment,
   expressions,
 });
-
-const isTrial: readonly NftExpression[] = [
-  ...matchSyn('=='),
-  loadPayload('transport', 4, 4),
-  compare('==', TRIAL_SEQUENCE),
-];
 
 /** Counts the tunneled connections that this host's clients have opened, by device. */
 export const tunneledMap = (family: IpFamily): NftSet => tallyMap('tunneled', family, ['ifname']);

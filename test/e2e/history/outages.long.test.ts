@@ -112,9 +112,11 @@ async function stage(sites: Sites, seed: number) {
     },
     async function correctTypo() {
       const [site, typo, intended] = [branch(), publicNetwork(30), publicNetwork(20)];
-      await use(site, intended);
+      const stop = await use(site, intended);
       await change(site, [typo]);
       await lasts(6_000, 10_000);
+      // A gateway counts from the moment at which it has the route. The capture cannot tell which packets came after that.
+      await stop();
       await change(site, [intended], [typo]);
     },
   ].map((step) => ({ step, order: random.fraction() }));

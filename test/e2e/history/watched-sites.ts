@@ -34,8 +34,12 @@ threading.Thread(target=listen).start()
 while True:
     for address in sys.argv[1:]: s.sendto(b'probe', (address, 7000))
     time.sleep(0.1)`;
-const DIALS = `
-import socket, sys, time
+/** A bypass takes only new flows, so each datagram and each connection has a socket of its own. */
+const NEW_FLOWS = `
+import socket, sys, threading, time
+def send():
+    while True: socket.socket(type=socket.SOCK_DGRAM).sendto(b'new', (sys.argv[1], 7000)); time.sleep(0.2)
+threading.Thread(target=send).start()
 while True:
     s = socket.socket(); s.settimeout(0.5); s.connect_ex((sys.argv[1], 7000)); s.close(); time.sleep(0.3)`;
 const CAPTURE = `
@@ -121,15 +125,18 @@ export async function watchSites(t: Test, program: readonly string[] = arcticCom
     readable: (from: Site, to: string) =>
       spansIn(capture.output(), (line) => line.includes(` ${LANS[from]}.2 ${to}`)),
     lanPrefixOf: (site: Site): string => `${LANS[site]}.`,
-    /** Routes this network to the host in a branch's LAN. From now on, every other site sends probes there. */
-    async use(branch: Site, cidr: string, withTcp = false): Promise<void> {
+    /** Routes this network to the host in a branch's LAN. From now on, every other site sends probes there, until the result is called. */
+    async use(branch: Site, cidr: string, withNewFlows = false) {
       const address = cidr.replace('.0/24', '.2');
       await lab.exec(lanHostOf(SITES, branch), ['ip', 'address', 'add', address, 'dev', 'eth0']);
       python(lanHostOf(SITES, branch), ECHO, address);
       await lab.exec(branch, ['ip', 'route', 'add', cidr, 'via', `${LANS[branch]}.2`]);
-      for (const site of SITES.filter((one) => one !== branch))
-        for (const script of withTcp ? [PROBES, DIALS] : [PROBES])
-          python(lanHostOf(SITES, site), script, address);
+      const senders = othersOf(branch).flatMap((site) =>
+        [PROBES, ...(withNewFlows ? [NEW_FLOWS] : [])].map((one) =>
+          python(lanHostOf(SITES, site), one, address),
+        ),
+      );
+      return () => Promise.all(senders.map((one) => one.stop()));
     },
     untilAnswered(site: Site) {
       const now = Date.now();

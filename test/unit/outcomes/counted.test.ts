@@ -106,6 +106,16 @@ t.test('packets around a change, and during a bypass, raise no alarm', async (t)
   t.strictSame(await seconds(20, () => kernel.clear++), ['bypassed 24']);
 });
 
+t.test('a count that begins just as the last one ends has a beginning of its own', async (t) => {
+  const { clock, kernel, desired, source, seconds } = watch();
+  desired.firewall = { ...firewall, services: firewall.services.map((one) => ({ ...one, rests: true })) };
+  kernel.clear = 4;
+  await seconds(10);
+  kernel.clear = 5;
+  t.strictSame(await seconds(1), ['bypassed 1']);
+  t.ok(clock.now() - (source.deviations()[0]?.since ?? 0) <= 2_000);
+});
+
 t.test('a leak is not dated by the packets of an earlier change', async (t) => {
   const { clock, kernel, source, seconds } = watch();
   await seconds(5);
