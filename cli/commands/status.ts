@@ -11,6 +11,7 @@ import {
   commandSection,
   driftSection,
   hostSections,
+  isSilent,
   memberSections,
   peerSection,
   problemSection,
@@ -42,8 +43,9 @@ export const status: Run = async (context, input) => {
   const state = await client.get('/v1/status', { query: { details: details || all || !isText } });
   const activity = await orRefusal(client.get('/v1/activity', { query: { since } }));
   const { story, sites } = state;
+  // The JSON has the hosts' own answers, which no report holds. The text needs only the state.
   const asked = state.members
-    .filter(({ is_local }) => all || (is_local && !isText))
+    .filter(({ is_local }) => !isText && (all || is_local))
     .map(({ id, name, is_local }) => ({ peer_id: id, name, is_local }))
     .sort((a, b) => Number(b.is_local) - Number(a.is_local));
   const hosts: Hosts = await askMembers(client, asked, (host, { peer_id }) =>
@@ -68,7 +70,7 @@ export const status: Run = async (context, input) => {
     ];
     const parts = [
       ...(all
-        ? memberSections(state, hosts)
+        ? memberSections(state)
         : [peerSection(state.members.filter(({ site_id }) => !isBySite || !site_id))]),
       serviceSection(view, isBySite),
     ];
@@ -84,12 +86,12 @@ export const status: Run = async (context, input) => {
           ]
         : []),
       ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
-      ...hostSections(view, all ? hosts : undefined, !isBySite || all),
+      ...hostSections(view, all, !isBySite || all),
       ...(activity instanceof Refusal
         ? [refused('Changes and drift', activity.message)]
         : [
             commands ?? changeSection(activity, now, isWhole),
-            driftSection(view, activity, all ? hosts : undefined, since !== undefined),
+            driftSection(view, activity, since !== undefined),
           ]),
     ];
     return layOut(top.join('\n'), sections, context, details);
@@ -98,5 +100,8 @@ export const status: Run = async (context, input) => {
     { ...hosts[0]?.answer, story, ...(sites && { sites }), ...(all && { members: hosts }) },
     screen,
   );
-  return hosts.every(({ error }) => error === null) ? EXIT.success : EXIT.connection;
+  const isComplete = isText
+    ? !all || !state.members.some(isSilent)
+    : hosts.every(({ error }) => error === null);
+  return isComplete ? EXIT.success : EXIT.connection;
 };

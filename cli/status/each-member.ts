@@ -1,4 +1,4 @@
-/** The host's own answers, which `status --json` includes, and `status --all` for every member. */
+/** The host's own answers, which `status --json` includes, and `status --all --json` for every member. */
 import type { Static } from 'typebox';
 import type { StatusOfAll } from '../../src/api/schemas/members.ts';
 import type { Answer, BriefService, Immutable } from '../answers.ts';

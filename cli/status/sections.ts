@@ -11,7 +11,7 @@ import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
 import { storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
-import type { Activity, Hosts, State } from './each-member.ts';
+import type { Activity, State } from './each-member.ts';
 import type { Section } from './screen.ts';
 
 interface View {
@@ -41,6 +41,12 @@ const grouped = <T extends { readonly name: string }>(
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
 
+const ownFirst = (members: State['members']) =>
+  members.toSorted((a, b) => Number(b.is_local) - Number(a.is_local));
+
+export const isSilent = ({ contact }: State['members'][number]): boolean =>
+  contact === 'unreachable' || contact === 'pending';
+
 export function peerSection(members: State['members']): Section {
   const others = members.filter(({ is_local }) => !is_local);
   const entries = grouped(others, ['unreachable', 'pending', 'unknown', 'active'], ({ contact }) => contact);
@@ -60,18 +66,19 @@ export function serviceSection({ state: { services, members }, now }: View, isBy
 }
 
 /**
- * The other ports, the paths and the interrupted connections of the queried host, or of each of these. An empty section is left out.
+ * The other ports, the paths and the interrupted connections of the queried host, or of every member. An empty section is left out.
  * An incident already says that no path to an unreachable peer works.
  */
 export function hostSections(
   { state, details }: View,
-  hosts: Hosts | undefined,
+  isOfAll: boolean,
   withPaths: boolean,
 ): readonly Section[] {
-  const label = (name: string) => (hosts && hosts.length > 1 ? `on ${name}: ` : '');
-  const all: readonly (Pick<State, 'peers' | 'resumption'> & { readonly on: string })[] = hosts?.flatMap(
-    ({ name, answer }) => (answer ? { ...answer.cluster, on: label(name) } : []),
-  ) ?? [{ ...state, on: '' }];
+  const all = isOfAll
+    ? ownFirst(state.members).map(({ name, peers = [], resumption }) => ({
+        ...{ peers, resumption, on: state.members.length > 1 ? `on ${name}: ` : '' },
+      }))
+    : [{ ...state, on: '' }];
   const entries = {
     Notes: all.flatMap(({ on, peers }) =>
       peers.flatMap(({ name, fallbacks = [] }) =>
@@ -82,29 +89,25 @@ export function hostSections(
       pathLines(peers.filter((one) => details || one.state !== 'unreachable')).map((line) => on + line),
     ),
     'Connections that lost their carrier': all.flatMap(({ on, resumption: now }) => {
-      if (now.waiting + now.resumed + now.not_resumed === 0) return [];
+      if (now === undefined || now.waiting + now.resumed + now.not_resumed === 0) return [];
       const memory = `${sizeText(now.retained_bytes)} of ${sizeText(now.budget_bytes)} retained`;
       return `${on}${now.waiting} waiting, ${now.resumed} resumed, ${now.not_resumed} not resumed; ${memory}`;
     }),
   };
-  const more = hosts ? 'status --all --details' : 'status --details';
+  const more = isOfAll ? 'status --all --details' : 'status --details';
   return Object.entries(entries).flatMap(([title, entries]) =>
     entries.length === 0 ? [] : { title, entries, more },
   );
 }
 
 /** A silent member has the version that it last announced. */
-export function memberSections({ members }: State, hosts: Hosts): readonly Section[] {
-  const unreported = new Set<string>(members.flatMap(({ id, error }) => (error === null ? [] : id)));
-  function stateOf({ peer_id, answer }: Hosts[number]): string {
-    if (answer === null) return 'no response';
-    return unreported.has(peer_id) ? 'no report' : answer.incidents.length > 0 ? 'with problems' : 'well';
+export function memberSections({ members }: State): readonly Section[] {
+  const hosts = ownFirst(members);
+  function stateOf(member: (typeof hosts)[number]): string {
+    if (isSilent(member)) return 'no response';
+    return member.error !== null ? 'no report' : member.incidents?.length ? 'with problems' : 'well';
   }
-  const announced = new Map(
-    hosts[0]?.answer?.cluster.peers.map((one) => [one.id as string, one.agent_version]),
-  );
-  const versionOf = ({ peer_id, answer }: Hosts[number]): string =>
-    answer?.cluster.version ?? announced.get(peer_id) ?? 'unknown';
+  const versionOf = ({ version }: (typeof hosts)[number]): string => version ?? 'unknown';
   const oldestFirst = [...new Set(hosts.map(versionOf))].sort(
     new Intl.Collator('en', { numeric: true }).compare,
   );
@@ -169,29 +172,14 @@ export async function commandSection(
   };
 }
 
-/** The members report the repairs of their last hour. For another period, only the hosts that were asked for it count. */
-export function driftSection(
-  { state, now }: View,
-  own: Activity,
-  hosts: Hosts | undefined,
-  hasPeriod: boolean,
-): Section {
-  const self = state.members.filter(({ is_local }) => is_local).map(({ name }) => ({ name, activity: own }));
-  const asked =
-    hosts?.map(({ name, answer }) => ({ name, activity: answer?.activity })) ??
-    (hasPeriod ? self : undefined);
-  const repairs =
-    asked?.flatMap(({ name: host, activity }) => activity?.repaired.map((one) => ({ ...one, host })) ?? []) ??
-    state.repairs;
-  const count =
-    asked?.reduce((sum, one) => sum + (one.activity?.repaired_count ?? 0), 0) ?? state.repair_count;
+/** The members report the repairs of their last hour. For another period, only the queried host counts. */
+export function driftSection({ state, now }: View, own: Activity, hasPeriod: boolean): Section {
+  const repairs = hasPeriod ? own.repaired.map((one) => ({ ...one, host: '' })) : state.repairs;
+  const count = hasPeriod ? own.repaired_count : state.repair_count;
   // A site that gave no report is among the problems.
-  const unread = asked
-    ? asked.flatMap(({ name, activity }) => (activity ? [] : name))
-    : state.missing.flatMap(({ host }) => (state.sites ? [] : host));
-  const isOfMany = asked
-    ? asked.length > 1
-    : state.members.filter(({ error }) => error === null).length + state.missing.length > 1;
+  const unread = hasPeriod || state.sites ? [] : state.missing.map(({ host }) => host);
+  const isOfMany =
+    !hasPeriod && state.members.filter(({ error }) => error === null).length + state.missing.length > 1;
   const entries = [
     ...repairs
       .toSorted((a, b) => b.found_at.localeCompare(a.found_at))
@@ -201,7 +189,7 @@ export function driftSection(
     ...(unread.length > 0 ? [`on ${listText(unread)}: unknown`] : []),
   ];
   return {
-    title: `Drift repaired${asked === self && state.members.length > 1 ? ' on this host' : ''} since ${shortTime(own.since, now)} UTC`,
+    title: `Drift repaired${hasPeriod && state.members.length > 1 ? ' on this host' : ''} since ${shortTime(own.since, now)} UTC`,
     entries,
     count: count + Number(unread.length > 0),
     more: state.members.length > 1 ? 'drift --all' : 'drift',

@@ -18,7 +18,7 @@ export const STATUS: Group = {
         {
           ...ALL_MEMBERS,
           summary:
-            'Ask every member, and also show its version and its network paths. The exit code is 4 if any member does not respond.',
+            "Also show every member's version and network paths. The exit code is 4 if any member does not respond. With --json, the command asks each member for its own answers.",
         },
         {
           name: 'details',

@@ -57,7 +57,12 @@ export function pathTables(
 }
 
 /** One line for each peer with paths, those with a path down first: `to paris: wan1 down, wan2 carrying`. */
-export const pathLines = (peers: readonly Pick<Peer, 'name' | 'paths'>[]): readonly string[] =>
+export const pathLines = (
+  peers: readonly {
+    readonly name: string;
+    readonly paths?: readonly Pick<Path, 'uplink' | 'peer_uplink' | 'standby' | 'state'>[];
+  }[],
+): readonly string[] =>
   peers
     .flatMap(({ name, paths }) =>
       paths ? { name, paths, isWell: paths.every(({ state }) => state !== 'down') } : [],

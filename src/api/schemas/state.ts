@@ -7,13 +7,23 @@ import { RepairedFields } from './drift.ts';
 import { Nullable, strict, Time } from './fields.ts';
 import { ClusterIncident, Incidents, Missing, Story } from './incidents.ts';
 import { WaitingHost } from './invitations.ts';
-import { UplinkHealth } from './paths.ts';
+import { Path, UplinkHealth } from './paths.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { SiteStates } from './site-states.ts';
 import { Resumption } from './traffic.ts';
 import { Verdict } from './verdict.ts';
 
 const Text = Nullable(Type.String());
+
+/** The peers to which a host has paths over uplinks, or uses other ports. */
+const ReportedPeers = Type.Array(
+  Type.Object({
+    id: Type.String(),
+    state: Type.String(),
+    ...Type.Pick(Peer, ['name', 'fallbacks']).properties,
+    paths: Type.Optional(Type.Array(Type.Pick(Path, ['uplink', 'peer_uplink', 'standby', 'state']))),
+  }),
+);
 
 /** It travels between agents, so a later field must be optional. */
 export const HostReport = Type.Object({
@@ -47,6 +57,8 @@ export const HostReport = Type.Object({
     }),
   ),
   ...RepairedFields,
+  peers: Type.Optional(ReportedPeers),
+  resumption: Type.Optional(Resumption),
 });
 
 const observed = {
@@ -72,6 +84,16 @@ const Member = Type.Object(
       }),
     ),
     incidents: Incidents,
+    version: Type.Optional(
+      Nullable(Type.String(), { description: 'With `details`: as it last announced it.' }),
+    ),
+    peers: Type.Optional(
+      Type.With(ReportedPeers, {
+        description:
+          'With `details`: the peers to which the member has paths over uplinks, or uses other ports.',
+      }),
+    ),
+    resumption: Type.Optional(Resumption),
   },
   strict,
 );

@@ -21,6 +21,7 @@ import { factsOf } from '../conditions.ts';
 import type { ApiContext } from '../context.ts';
 import { conditionResource } from '../resources.ts';
 import type { HostReport } from '../schemas/state.ts';
+import { resumptionOf } from '../traffic/traffic.ts';
 import { transitsFor } from './transits.ts';
 
 export type Report = Static<typeof HostReport>;
@@ -67,6 +68,17 @@ export function* reportOf(context: ApiContext, facts: Facts, findings: readonly 
     passed: [],
     repaired: [...repairs.repaired],
     repaired_count: repairs.repaired_count,
+    peers: (facts.peers ?? []).flatMap(({ id, name, state, fallbacks }) => {
+      const own = paths
+        .to(id)
+        .map(({ uplink, peer_uplink, standby, state }) => ({ uplink, peer_uplink, standby, state }));
+      const known = {
+        ...(fallbacks && { fallbacks: [...fallbacks] }),
+        ...(own.length > 0 && { paths: own }),
+      };
+      return fallbacks || own.length > 0 ? { id, name, state, ...known } : [];
+    }),
+    resumption: resumptionOf(traffic.stats()),
   };
 }
 
@@ -121,7 +133,7 @@ function sharedWith({ views, identity }: ApiContext, asker: PeerId, { conditions
 }
 
 /** The parts of a report whose change the full members must learn at once. */
-const outlineOf = ({ conditions, lost, uplinks, services, repaired_count }: Report) => [
+const outlineOf = ({ conditions, lost, uplinks, services, repaired_count, peers, resumption }: Report) => [
   conditions.map(({ code, severity, subject }) => [code, severity, subject]),
   lost.map(({ id, state, reason_code, reached_by }) => [id, state, reason_code, reached_by]),
   uplinks.map(({ name, state }) => [name, state]),
@@ -130,6 +142,8 @@ const outlineOf = ({ conditions, lost, uplinks, services, repaired_count }: Repo
     faults.map(({ cause, traffic, protocols }) => [cause, traffic, protocols]),
   ]),
   repaired_count,
+  peers,
+  [resumption?.waiting, resumption?.resumed, resumption?.not_resumed],
 ];
 
 export interface Reporter extends OwnReport {

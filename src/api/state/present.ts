@@ -222,8 +222,10 @@ function* stateFrom(
       ...{ id, name, address, is_local, site_id: site_id ?? null },
       ...describeMember(contact, reason, uplinks.map(best)),
       error: (isBranch && !is_local ? 'a limited member has only its own report' : errors.get(id)) ?? null,
+      ...(details && { version: peer.agent_version }),
       ...(details &&
         report && {
+          ...{ peers: report.peers, resumption: report.resumption },
           conditions: report.conditions.map((one) => ({ ...one, remedy: remedyText(one.steps) })),
           incidents: worstFirst(
             incidentsOf(evidenceOf(roster, [accountOf(id, report)])).filter(
