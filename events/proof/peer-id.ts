@@ -16,15 +16,23 @@ export function peerIdOf(publicKey: Uint8Array): PeerId {
   return `${DERIVED}${Array.from({ length: DIGITS }, (_, at) => digit(at)).join('')}` as PeerId;
 }
 
+/** A question about the past folds the same admissions once for each member, and more often. */
+const provenKeys = new Map<PeerId, string>();
+const MAX_PROVEN_KEYS = 5_000;
+
 /**
  * Whether this may be the peer's key (base64). An id made of a key has that one alone, whoever says otherwise and whenever.
  * Older peers' ids were drawn at random and tell nothing of their keys.
  */
 export function mayBeKeyOf(peer: PeerId, publicKey: string): boolean {
   if (!isMadeOfKey(peer)) return true;
+  if (provenKeys.get(peer) === publicKey) return true;
   const bytes = Buffer.from(publicKey, 'base64');
   // One text a key: others are compared with it as it stands.
-  return bytes.toString('base64') === publicKey && peerIdOf(bytes) === peer;
+  if (bytes.toString('base64') !== publicKey || peerIdOf(bytes) !== peer) return false;
+  if (provenKeys.size >= MAX_PROVEN_KEYS) provenKeys.clear();
+  provenKeys.set(peer, publicKey);
+  return true;
 }
 
 export const isMadeOfKey = (peer: PeerId): boolean => peer.startsWith(DERIVED);

@@ -104,10 +104,12 @@ const networksIn = ({ data }: AnyEvent): readonly string[] =>
       ? [data.dest_cidr ?? '']
       : [];
 
-/** The positions of the changes of networks that take none away. Comparing the routes of all sites for each would be quadratic. */
+/** The positions of the changes of the sites that take no network away. Comparing the routes of all sites for each would be quadratic. */
 function* additionsIn(log: ExposureLog): Work<ReadonlySet<number>> {
   const [siteOf, held] = [new Map<string, string | null>(), new Map<string, readonly string[]>()];
-  const additions = new Set<number>();
+  // The first layout only adds connections.
+  const [[first] = []] = log.pages({ types: ['site.layout_set'], limit: 1 });
+  const additions = new Set<number>(first && [first.position]);
   for (const page of log.pages({ types: ['peer.site_set', 'peer.client_networks_set'] })) {
     for (const { type, entity, data, position } of page) {
       if (type === 'peer.site_set') siteOf.set(entity, data.site_id);

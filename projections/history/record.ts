@@ -11,6 +11,7 @@ import { driftText } from '../../src/vocabulary/text/repair-text.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import type { Moment } from '../../src/vocabulary/time/moment.ts';
 import type { Note } from '../verdict/story.ts';
+import type { ServiceView } from '../views.ts';
 import { PASSES } from './drift-history.ts';
 import { lastStart, type Point, pointOf } from './episodes.ts';
 import { type HubSource, hubPeriods } from './hub-periods.ts';
@@ -108,17 +109,16 @@ export async function recordOf(source: HubSource, { networks = [], network, ...r
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const [first, last] = [pointOf(log, range.since, 'first'), pointOf(log, range.until, 'last')];
   const read = await work(usesAndPeriods(log, { ...range, network }));
-  const { periods } = await hubPeriods(source, {
-    ...range,
-    // The hubs' periods concern every network.
-    known:
-      network === undefined ? { uses: read.uses, ...(await work(read.periodsWith(undefined))) } : undefined,
+  // The hubs' periods concern every network.
+  const known =
+    network === undefined ? { uses: read.uses, ...(await work(read.periodsWith(undefined))) } : undefined;
+  const question = {
+    ...{ ...range, known, traffic: undefined, local: { id: log.origin, networks } },
     // A branch's route to all sites would repeat each outage for every branch. The hub's own connection to the site has it.
-    wants: ({ id }) =>
+    wants: ({ id }: ServiceView) =>
       !source.views.routes.ofService(id).some(({ dest_site_id }) => dest_site_id === ALL_SITES),
-    traffic: undefined,
-    local: { id: log.origin, networks },
-  });
+  };
+  const periods = known?.periods.length === 0 ? [] : (await hubPeriods(source, question)).periods;
   return {
     ...(await work(recordedProblems(log, nameOf, range, await work(read.periodsWith('possible'))))),
     hubs: { uses: read.uses, periods },

@@ -3,14 +3,14 @@ import { type LogReader, RECORD_END } from '../../../events/log/contract.ts';
 import { LogError } from '../../../events/log/errors.ts';
 import type { NameOf } from '../../../events/text/describe.ts';
 import { lostTimes } from '../../../events/time/refetched.ts';
-import { changesIn, type EventSource, foldAt } from '../../../projections/history/past.ts';
+import { advance, beginning, changesIn, type EventSource } from '../../../projections/history/past.ts';
 import { type RecordQuestion, recordOf } from '../../../projections/history/record.ts';
 import { recoveredBy, withRecovered } from '../../../projections/history/restored.ts';
 import type { Stretch } from '../../../projections/history/stretches.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import type { HostRecord } from '../../../projections/verdict/collect.ts';
 import type { Views } from '../../../projections/views.ts';
-import { inSlices } from '../../scheduling/slices.ts';
+import { atOnce, inSlices } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { keepOwnEnd, withoutControls } from '../auth/own-end.ts';
 import type { PastContext, Reading } from './context.ts';
@@ -37,7 +37,17 @@ export async function askMember<Answer extends object>(
     const log = (await past.logOf?.(id as PeerId, range, reading)) ?? 'this host has no copy of its record';
     if (typeof log === 'string') return log;
     const history = { ...changesIn(log), signal: past.history.signal };
-    const answer = await ask({ log, history, nameOf, views: (await foldAt(history, undefined)).fold });
+    let views: Views | undefined;
+    const answer = await ask({
+      log,
+      history,
+      nameOf,
+      // Most members of a large cluster have no fault in the range, and then nothing reads it.
+      get views() {
+        views ??= atOnce(advance(history, beginning(undefined, log.claims()), history.stored({}))).fold;
+        return views;
+      },
+    });
     if (!isLimited(past.views, id as PeerId)) return answer;
     const checked: Answer = JSON.parse(withoutControls(JSON.stringify(answer), true));
     await inSlices(keepOwnEnd(checked, { id, name: nameOf(id) ?? id }, { log, nameOf }));
