@@ -49,7 +49,7 @@ t.test('the thread reads the log of a running agent, and outlasts a client that 
 t.test('a replayed state comes as bytes, and the heap grows with the changes', async (t) => {
   const replay = { name: 'replay', question: { basis: 'made' }, changes: 50_000 };
   const bytes = await threadWith(t, { heapMiB: 4 })(undefined, replay);
-  t.match(JSON.parse(new TextDecoder().decode(bytes)), { state: { routes: [] } });
+  t.match(JSON.parse(new TextDecoder().decode(bytes)), { state: { routes: { length: 0 } } });
 });
 
 t.test('a question that exceeds a limit ends only its thread', async (t) => {
