@@ -34,12 +34,13 @@ threading.Thread(target=listen).start()
 while True:
     for address in sys.argv[1:]: s.sendto(b'probe', (address, 7000))
     time.sleep(0.1)`;
-/** A bypass takes only new flows, so each datagram and each connection has a socket of its own. */
+/** A bypass between sites takes only new connections and new pings, because a datagram may be a reply to a protected client. */
 const NEW_FLOWS = `
-import socket, sys, threading, time
-def send():
-    while True: socket.socket(type=socket.SOCK_DGRAM).sendto(b'new', (sys.argv[1], 7000)); time.sleep(0.2)
-threading.Thread(target=send).start()
+import socket, struct, sys, threading, time
+def ping():
+    s = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
+    for id in range(1, 60000): s.sendto(struct.pack('!4H', 0x800, 0xf7ff - id, id, 0), (sys.argv[1], 0)); time.sleep(0.2)
+threading.Thread(target=ping).start()
 while True:
     s = socket.socket(); s.settimeout(0.5); s.connect_ex((sys.argv[1], 7000)); s.close(); time.sleep(0.3)`;
 const CAPTURE = `
