@@ -41,6 +41,8 @@ export class Carriage {
   /** From a start to the firewall's next pass, the guard keeps the settings that the services had before. */
   #guardedBefore: ReadonlySet<string> | undefined;
   #suspended = false;
+  /** The configuration has changed since the last `concernedBy`. */
+  #hasChanged = false;
   /** The reconcilers that have completed a pass in this run of the agent. */
   readonly #applied = new Set<string>();
   /** By reconciler, if its last pass failed. */
@@ -134,7 +136,7 @@ export class Carriage {
         this.#bypassedTunnels.delete(entity);
         break;
       default:
-        if (this.#views.apply(event)) this.#forgetStoppedServices();
+        if (this.#views.apply(event)) this.#hasChanged = true;
     }
   }
 
@@ -161,23 +163,38 @@ export class Carriage {
     return service?.source_peer_id === this.#local ? service : undefined;
   }
 
-  /** Those of the services whose facts the last event may have changed. A hub has such an event and a service for each branch. */
-  concernedBy(type: string, entity: string, services: ReadonlySet<string>): Iterable<string> {
-    if (entity.startsWith('svc_')) return services.has(entity) ? [entity] : [];
-    if (!/^(peer|site|tunnel)\./.test(type) || entity === 'sites') return services;
-    const rows = this.#views.peers.list().filter((row) => !this.#knownRows.has(row));
-    for (const row of rows) this.#knownRows.add(row);
-    const changed = new Set([entity, ...rows.map(({ id }) => id)]);
+  /**
+   * Those of the services whose facts these last events may have changed. A hub has such an event and a service for each branch.
+   * Call it before `factsOf`.
+   */
+  concernedBy(
+    events: readonly Readonly<Record<'type' | 'entity', string>>[],
+    services: ReadonlySet<string>,
+  ): Iterable<string> {
+    if (this.#hasChanged) this.#forgetStoppedServices();
+    this.#hasChanged = false;
+    const changed = new Set<string>(events.map(({ entity }) => entity));
+    const others = events.filter(({ entity }) => !entity.startsWith('svc_'));
+    if (others.length === 0) return changed.intersection(services);
+    if (others.some(({ type, entity }) => !/^(peer|site|tunnel)\./.test(type) || entity === 'sites'))
+      return services;
+    for (const row of this.#views.peers.list()) if (this.#isNew(row)) changed.add(row.id);
     if (changed.has(this.#local)) return services;
     return [...services].filter((id) => {
       const service = this.#entering(id);
       // A change of the sites may have made or changed a connection.
-      if (service === undefined || !this.#knownRows.has(service)) {
-        if (service) this.#knownRows.add(service);
-        return true;
-      }
-      return namedExits(service).some((exit) => changed.has(exit));
+      return (
+        service === undefined ||
+        this.#isNew(service) ||
+        [id, ...namedExits(service)].some((one) => changed.has(one))
+      );
     });
+  }
+
+  #isNew(row: PeerView | ServiceView): boolean {
+    if (this.#knownRows.has(row)) return false;
+    this.#knownRows.add(row);
+    return true;
   }
 
   /** Undefined for a service that does not enter here. */

@@ -285,6 +285,14 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     takeUse = undefined;
   }
 
+  /** Traffic never meets a state between two events of one request, and each state costs as much as there are sites. */
+  const unjudged: Record<'type' | 'entity', string>[] = [];
+  const isOfOneRequest = (one: Step, next: Step): boolean =>
+    !('gap' in one || 'gap' in next) &&
+    next.stream === 'config' &&
+    next.correlation_id === one.correlation_id &&
+    timesOf(log, next).effect === timesOf(log, one).effect;
+
   for (let step = yield* merge.next(); step !== undefined; step = yield* merge.next()) {
     const ms = 'gap' in step ? step.ms : timesOf(log, step).effect;
     // Damped events and gaps lie between two positions.
@@ -302,8 +310,11 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || (!('gap' in step) && gapEndedBy(log, step)))
       for (const id of open.keys()) close(id, ms);
-    const isJudged = step.position >= (lastStart?.position ?? 0);
-    for (const id of isJudged ? carriage.concernedBy(type, entity, entering) : []) {
+    if (step.position < (lastStart?.position ?? 0)) continue;
+    unjudged.push({ type, entity });
+    const next = 'gap' in step || step.stream !== 'config' ? undefined : yield* merge.peek();
+    if (next && isOfOneRequest(step, next) && next.position <= (until?.position ?? log.head)) continue;
+    for (const id of carriage.concernedBy(unjudged.splice(0), entering)) {
       const facts = carriage.factsOf(id);
       const { faults: [fault] = [], exits: inUse = null } = facts ? findingsOf(facts) : {};
       if (takeUse) use(id, inUse, ms);

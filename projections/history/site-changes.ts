@@ -13,7 +13,7 @@ import { timeOf } from '../../src/vocabulary/time/hlc.ts';
 import { Fold } from '../fold.ts';
 import { connectionPriority } from '../sites/connections.ts';
 import { hasDeparted } from '../sites/view.ts';
-import type { SitesView, SiteView, Views } from '../views.ts';
+import type { PeerView, SitesView, SiteView, Views } from '../views.ts';
 import type { History } from './life.ts';
 import { impliedPages } from './service-events.ts';
 
@@ -104,9 +104,9 @@ function siteText(
 /** One request, while its events are folded. */
 interface Draft {
   readonly before: SitesView;
-  readonly sites: Set<string>;
-  /** Includes removed peers that still held a site's networks. */
-  readonly leavers: Set<string>;
+  readonly peersBefore: readonly PeerView[];
+  /** The sites and the peers that its events name. Each look at the peers after an event costs as much as there are peers. */
+  readonly entities: Set<string>;
   readonly own: AnyEvent[];
 }
 
@@ -149,8 +149,17 @@ export function* siteChangesIn(
   const isUpkeep = createUpkeepTest(log);
   const fold = new Fold(log.claims());
 
-  function changeOf({ before, sites, leavers, own }: Draft): SiteChange | undefined {
+  function changeOf({ before, peersBefore, entities, own }: Draft): SiteChange | undefined {
     const after = fold.sites();
+    const formerSites = new Map<string, string | undefined>(
+      peersBefore.map(({ id, site_id }) => [id, site_id]),
+    );
+    const moves = [...entities].map(
+      (id) => [formerSites.get(id), fold.peers.get(id as PeerId)?.site_id, id] as const,
+    );
+    const sites = new Set(moves.flat().flatMap((id) => (id?.startsWith('site_') ? id : [])));
+    // These include removed peers that still held a site's networks.
+    const leavers = moves.flatMap(([was, is, id]) => (was && was !== is ? id : []));
     const pairs = [...sites].map((id) => [before.get(id), after.get(id)] as const);
     const texts = pairs.flatMap(([was, is]) => siteText(was, is, fold.peers, name) ?? []);
     if (texts.length + own.length === 0) return undefined;
@@ -199,14 +208,16 @@ export function* siteChangesIn(
       open = request;
       const draft: Draft | undefined =
         request &&
-        (drafts.get(request) ?? { before: fold.sites(), sites: new Set(), leavers: new Set(), own: [] });
-      const siteOf = () => fold.peers.get(event.entity as PeerId)?.site_id;
-      const former = draft && siteOf();
+        (drafts.get(request) ?? {
+          before: fold.sites(),
+          peersBefore: fold.peers.list(),
+          entities: new Set(),
+          own: [],
+        });
       fold.apply(event);
       if (!request || !draft) continue;
       drafts.set(request, draft);
-      if (former && siteOf() !== former) draft.leavers.add(event.entity);
-      for (const id of [former, siteOf(), event.entity]) if (id?.startsWith('site_')) draft.sites.add(id);
+      draft.entities.add(event.entity);
       if (event.type.startsWith('site.') && !OF_STATE.has(event.type)) draft.own.push(event);
     }
     yield;
