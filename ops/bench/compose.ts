@@ -16,7 +16,7 @@ process.env['ARCTIC_LAB_RUNTIME'] ??= 'dist';
 const ROUNDS = 3;
 const DIFFERENT = 7;
 
-const cluster = await createCluster({ agents: ['hq'] });
+const cluster = await createCluster({ agents: ['hq', 'dr'] });
 try {
   console.log(describeMachine());
   const { agent, token } = cluster.member(0);
