@@ -1,6 +1,6 @@
 /** Makes this host the gateway of its site, and finds out whether the site is connected. */
 
-import { hiddenNetworks } from '../../projections/sites/mappings.ts';
+import { hiddenAt, hiddenNetworks, unaddressed } from '../../projections/sites/mappings.ts';
 import type { Finding } from '../../src/health/contract.ts';
 import { formatAddress, splitAddress } from '../../src/vocabulary/net/address.ts';
 import { isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
@@ -131,7 +131,11 @@ export async function findSiteOutcome(
   const { peers, services } = around;
   const self = peers.find(({ is_local }) => is_local);
   const others = sites.filter((one) => one !== own);
-  const reached = own.is_hub || layout.branches_reach === 'all' ? others : [hub];
+  const isHidden = hiddenAt(own);
+  const reached = (own.is_hub || layout.branches_reach === 'all' ? others : [hub]).flatMap((one) => {
+    const networks = one.networks.filter((cidr) => !isHidden(cidr));
+    return networks.length === 0 && one.networks.length > 0 ? [] : { ...one, networks };
+  });
   const links = services.filter(({ id }) => sites.some((one) => one.services.some((link) => link.id === id)));
   const outward = links.filter(({ source_peer_id }) => source_peer_id === self?.id);
   const wanted = outward.length === 0 ? undefined : world.input.text('prove');
@@ -186,11 +190,18 @@ export async function findSiteOutcome(
   const proof = address === undefined ? undefined : await prove(work, service, address);
   const found = await diagnose(
     work.context,
-    [exit, own.name, ...both.map((one) => one.name)],
+    [
+      exit,
+      own.name,
+      ...both.map((one) => one.name),
+      ...unaddressed(own, hub).map((cidr) => `${cidr} of ${hub.name}`),
+    ],
     proof?.proved === false,
   );
   // Hosts that use another router get their routes after setup, so a missing one is the next step, and no failure.
   const findings = found.flatMap((one): readonly Finding[] => {
+    if (one.code === 'site-same-subnet' && !own.is_hub && hub.networks.every(isHidden))
+      return [{ ...one, severity: 'critical' }];
     if (one.code !== 'service-no-way-back') return [one];
     return one.subject !== name && step.length > 0 ? [] : [{ ...one, severity: 'warning' }];
   });

@@ -3,6 +3,7 @@
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
 import { prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
+import { hiddenAt } from '../sites/mappings.ts';
 import { tableOf } from '../sites/table.ts';
 import type { SiteView, Views } from '../views.ts';
 
@@ -37,6 +38,7 @@ export function entryOf(
   const site = source && siteAt(views, source, true);
   if (!source || !site || site.gateways.includes(host)) return host;
   const { site_id, client_networks } = views.peers.get(host) ?? {};
+  if (hiddenAt(views.sites().get(site_id))(source)) return host;
   const own = site_id === undefined ? [...attached, ...(client_networks ?? [])] : [];
   const isOnlyLocal = lengthAround(source, site.networks) < 0;
   if (lengthAround(source, isOnlyLocal ? attached : own) >= 0) return host;

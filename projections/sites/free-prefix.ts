@@ -2,6 +2,7 @@
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { bitsOf, cidrOfBits, prefixLength } from '../../src/vocabulary/net/cidr.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
+import { isDefault } from '../desired/site-networks.ts';
 
 /** Private ranges, each with the place where the search begins. Few offices, clouds and container runtimes use those places. */
 const RANGES = [
@@ -10,9 +11,9 @@ const RANGES = [
   ['fd00::/8', 'fdc9:201:1::/128'],
 ] as const;
 
-/** Undefined if no private range has room. */
+/** Undefined if no private range has room. A default route uses none. */
 export function freePrefix(real: string, used: readonly string[]): Cidr | undefined {
-  const { overlaps, covers } = networkIndex([real, ...used]);
+  const { overlaps, covers } = networkIndex([real, ...used.filter((cidr) => !isDefault(cidr))]);
   const length = prefixLength(real);
   for (const [range, start] of RANGES) {
     const width = length - prefixLength(range);

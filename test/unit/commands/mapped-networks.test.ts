@@ -83,7 +83,7 @@ t.test('a second prefix is for the sites with the same subnet, and has the same 
 
 t.test('the proposed prefix is private and unused', async (t) => {
   for (const [real, used, free] of [
-    [LAN, [], '10.201.1.0/24'],
+    [LAN, ['0.0.0.0/0'], '10.201.1.0/24'],
     [LAN, ['10.201.1.0/24', '10.201.2.128/25'], '10.201.3.0/24'],
     ['192.168.0.0/22', ['10.201.1.0/24'], '10.201.4.0/22'],
     ['192.168.1.7/32', ['10.128.0.0/9'], '10.0.0.0/32'],
