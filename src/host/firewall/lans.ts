@@ -31,7 +31,9 @@ export async function readLans(
       );
       const oif = (await rt.routeTo(addressOf(cidr)))?.oif;
       const way = interfaces.find(({ link }) => link.index === oif);
-      const isInside = way && way.role !== 'uplink' && way.role !== 'unclear';
+      // A mapped network is on its link without an address there.
+      const isOnLink = snapshot.routes.some((one) => one.destination === cidr && one.gateway === undefined);
+      const isInside = way && way.role !== 'uplink' && (way.role !== 'unclear' || isOnLink);
       return attached.length === 0 && isInside ? [{ link: way.link, cidr }] : attached;
     }),
   );
