@@ -192,13 +192,13 @@ function clientChains(hidden: readonly Network[], clients: readonly Cidr[], clas
         ...ifRouted(
           byDestination.filter((one) => !isWide(one)),
           'packet',
-          goTo('map_site'),
+          toSeen,
         ),
         ...onLinkOnly,
         ...hidden.map(({ seen }) =>
           rule(`to this host in ${seen}`, ...matchSide('dest', seen), ...matchLocalDestination(), toSeen),
         ),
-        ...shown.lookups('dest').map(({ name, match }) => rule(`to ${name}`, ...match, goTo('map_site'))),
+        ...shown.lookups('dest').map(({ name, match }) => rule(`to ${name}`, ...match, toSeen)),
         ...(mapped.some(isWide) || bySource.length > 0
           ? [rule('to this host or a group', ...toThisHostOrGroup, accept), ...pairs.pass]
           : []),
@@ -210,14 +210,6 @@ function clientChains(hidden: readonly Network[], clients: readonly Cidr[], clas
               ...ifRouted(bySource, 'packet', accept),
               rule('on no route', goTo('unmap_source')),
             ]),
-      ],
-    },
-    {
-      name: 'map_site',
-      rules: [
-        ...hidden.map(({ seen }) => rule(`to ${seen}`, ...matchSide('dest', seen), toSeen)),
-        rule("another site's summary contains this host", ...toThisHostOrGroup, accept),
-        rule('to another site', toSeen),
       ],
     },
     ...translation('map_source', 'source', hidden, 'seen'),
@@ -269,10 +261,7 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
     some.map((one) =>
       rule(`${side === 'source' ? 'from' : 'to'} ${one[of]}`, ...matchSide(side, one[of]), ...then),
     );
-  const staysInside = [
-    rule('into a tunnel', ...matchOutputInterface(DEVICES), accept),
-    rule('loopback', ...matchOutputInterface('lo'), accept),
-  ];
+  const intoTunnel = rule('into a tunnel', ...matchOutputInterface(DEVICES), accept);
   const withHidden = (chain: NftChain) => (hidden.length > 0 ? [chain] : []);
   const chains: readonly NftChain[] = [
     {
@@ -305,8 +294,8 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
     ...withHidden({
       ...hooked('guard', 'unmap'),
       rules: [
+        intoTunnel,
         rule('sent by this host', ...sentByThisHost, accept),
-        ...staysInside,
         ...client.note,
         ...each(hidden, 'source', 'seen', goTo('unmap_source')),
       ],
@@ -315,7 +304,8 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
     {
       name: 'map_leaving',
       rules: [
-        ...staysInside,
+        intoTunnel,
+        rule('loopback', ...matchOutputInterface('lo'), accept),
         rule('sent by this host', ...sentByThisHost, goTo('map_admitted')),
         rule('out of a tunnel', ...fromTunnel, goTo('map_admitted')),
         rule('a reply to a bypass', ...isReply, goTo('map_dest')),
