@@ -40,18 +40,20 @@ export async function prepareJoin(context: Context, { token, file = '-', unit, m
   const isBootstrapped = standing !== undefined;
   if (!address || !secret || (isBootstrapped && standing.others !== 0)) return { host, given: token };
 
+  // The wait or the new keys may change the interfaces and the agent.
   let isStale = false;
   function note(text: string): void {
-    // The wait or the new keys may have changed the interfaces and the agent.
     isStale = true;
     context.terminal.note(fold(printable(text), context.output.width));
   }
   const { configDir, dataDir, tls } = settings;
-  const renew = () =>
-    renewKeys(
+  function renew(): Promise<void> {
+    isStale = true;
+    return renewKeys(
       { context, configDir, dataDir, unit, did: (text) => note(`* ${text}`) },
       { isRunning: running, isBootstrapped, hasOwnCertificate: tls === undefined },
     );
+  }
   const own = await awaitAdmission(
     {
       ...{ address, secret, isBootstrapped, path: join(configDir, 'admitted.token') },

@@ -8,7 +8,7 @@ import { configurationFailure } from '../failure.ts';
 import type { Work } from './answers.ts';
 import { backgroundLog, untilTrue } from './background.ts';
 import { systemctl, unitIsActive } from './install.ts';
-import { UNIT_NAME } from './unit.ts';
+import { UNIT_NAME, unitIsEnabled } from './unit.ts';
 
 const STOP_LIMIT_MS = 30_000;
 const LOG_FILES = ['peer.key', 'arctic.db', 'arctic.db-wal', 'arctic.db-shm'];
@@ -60,10 +60,13 @@ export async function renewKeys(
   host: Host,
   state: Readonly<Record<'isRunning' | 'isBootstrapped' | 'hasOwnCertificate', boolean>>,
 ): Promise<void> {
-  if (!existsSync(join(host.dataDir, 'peer.key')) || (state.isRunning && !(await stopAgent(host)))) return;
+  const isStopped = await stopAgent(host);
+  // At a boot, the unit may still be starting.
+  if (!isStopped && host.unit && unitIsEnabled()) await systemctl('stop', UNIT_NAME);
+  if ((state.isRunning && !isStopped) || !existsSync(join(host.dataDir, 'peer.key'))) return;
+  const aside = await moveLog(host);
   if (state.hasOwnCertificate)
     for (const path of Object.values(ownCertificatePaths(host.configDir))) rmSync(path, { force: true });
-  const aside = await moveLog(host);
   if (!state.isBootstrapped) rmSync(aside, { recursive: true });
   host.did(
     `discarded the keys that this host may share with its clones${state.isBootstrapped ? `, and moved its event log to ${aside}` : ''}`,

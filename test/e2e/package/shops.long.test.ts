@@ -23,6 +23,9 @@ t.test('one image serves every shop', { timeout: 1_800_000 }, async (t) => {
   for (const name of names) machines.push(await createMachine(lab, name, 12, { '/mnt': shared }, ['ufw']));
   const [box, hq, spare] = machines;
   t.teardown(async () => {
+    if (!t.passing())
+      for (const one of [box, spare])
+        await one.sh('journalctl -u arctic-join -o cat -n 60').then(console.error, () => {});
     await Promise.all(machines.map((machine) => machine.powerOff()));
     await lab.destroy();
   });
