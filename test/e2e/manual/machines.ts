@@ -128,7 +128,7 @@ export function showsBlock(t: Test, screen: string, block: string): void {
   const plain = (text: string) =>
     text
       .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
-      .replace(/(?<=Rootkey|offline:).*?(?=\/arctic-root)/g, '');
+      .replace(/(?<=Keep).*?(?=\/arctic-root)/g, '');
   for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
     if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
 }
