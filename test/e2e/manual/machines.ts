@@ -126,9 +126,7 @@ export function blocksOf(page: string, heading?: string) {
 /** The screen has every line of the block, apart from dates, measured figures and the parts that are left out. */
 export function showsBlock(t: Test, screen: string, block: string): void {
   const plain = (text: string) =>
-    text
-      .replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '')
-      .replace(/(?<=Keep).*?(?=\/arctic-root)/g, '');
+    text.replace(/[\d:-]{8,}|\b\d+(\.\d)?\b(?![./])|\s+/g, '').replace(/(?<=Keep).*?(?=\/arctic-root)/g, '');
   for (const line of block.replace(/^\w+[#$] (.*\\\n)*.*/gm, '').split('\n'))
     if (line !== '' && !/\.\.\.|times as fast/.test(line)) t.match(plain(screen), plain(line), line);
 }
