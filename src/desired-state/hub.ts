@@ -69,5 +69,8 @@ export function hubOf(
     keeping.size === 0
       ? ''
       : ` ${sha256(JSON.stringify([[...keeping], exits.map((one) => one.kept_sources && sourcesDigest(one.kept_sources))]))}`;
-  return { digest: digest + sources, routes: firewall.classes, onward };
+  const bypassed = new Set(
+    firewall.services.flatMap((one) => (one.rests && one.on_failure === 'direct' ? one.service_id : [])),
+  );
+  return { digest: digest + sources, routes: firewall.classes, bypassed, onward };
 }

@@ -140,6 +140,9 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
         'hex',
       ),
     async apply({ config }) {
+      // The firewall counts the dials of a bypass, so none may leave before its rule.
+      const wasBypassed = deps.engine.configured().hub?.bypassed ?? new Set<string>();
+      if (config.hub?.bypassed?.isSubsetOf(wasBypassed) === false) await deps.awaitFirewall?.();
       const transparentIn = ({ exits }: TproxyConfig) => exits.filter((one) => one.fullyTransparent);
       const before = new Set(transparentIn(deps.engine.configured()).map((one) => one.serviceId));
       const added = transparentIn(config).filter((one) => !before.has(one.serviceId));

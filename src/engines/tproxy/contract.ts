@@ -82,6 +82,8 @@ export interface TproxyHub {
   readonly digest: string;
   /** Only a dial that matches one of these needs a decision. */
   readonly routes: EngineRoutes;
+  /** The services past which this hub now dials the servers itself. */
+  readonly bypassed?: ReadonlySet<string>;
   /** `peerId` has sent the traffic. The addresses are in hex. */
   onward(
     peerId: string,

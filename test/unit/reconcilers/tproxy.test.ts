@@ -30,7 +30,7 @@ function setup(
     [peer(2), '10.0.0.2'],
   ]);
   const routes = new Map([[serviceId(2), routesOf(serviceId(2), ['10.0.0.0/8'])]]);
-  const state = { desired };
+  const state = { desired, hub: undefined };
   const reconciler = createTproxyReconciler({
     engine: {
       configure: (next) => {
@@ -39,6 +39,7 @@ function setup(
       configured: () => config,
     },
     desired: () => ({ ...state.desired, routes }),
+    hub: () => state.hub,
     awaitFirewall,
     awaitTunnel,
     endpointOf: (id) => {
@@ -146,3 +147,15 @@ t.test(
     t.same(during, [true], 'a new entry holds none');
   },
 );
+
+t.test('a hub dials past a service only once the firewall counts those dials', async (t) => {
+  const seen: unknown[] = [];
+  const { pass, state, configured } = setup({ entries: [service(1)], exits: [] }, async () => {
+    seen.push(configured().hub?.digest);
+  });
+  for (const [digest, ids] of Object.entries({ carried: [], bypassed: [serviceId(1)], again: [] })) {
+    state.hub = { digest, bypassed: new Set(ids) };
+    await pass();
+  }
+  t.strictSame(seen, ['carried']);
+});
