@@ -119,7 +119,12 @@ export function memberSections({ members }: State): readonly Section[] {
     },
     {
       title: 'Versions',
-      entries: grouped(hosts, oldestFirst, versionOf, Number.POSITIVE_INFINITY),
+      entries: grouped(
+        hosts,
+        oldestFirst,
+        versionOf,
+        oldestFirst.length > 1 ? Number.POSITIVE_INFINITY : undefined,
+      ),
       more: 'peers list',
     },
   ];

@@ -134,6 +134,7 @@ export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Los
   );
   // A detector tells of a silence again, with worse dates.
   const isRepeated = (one: Loss) =>
+    silences.size > 0 &&
     !one.beganBy &&
     one.peers.every((peer) =>
       silences.get(`${one.host} ${peer}`)?.some((silence) => distance(silence, one) === 0),
@@ -152,13 +153,10 @@ export function isIsolated(
 ): boolean {
   const lost = othersIn(around, member);
   const isLost = (one: string) => lost.has(one) || !(answered(member, when) || answered(one, when));
-  // A hub has hundreds of partners, and the first one nearly always decides.
-  let hasPartner = false;
-  for (const one of roster.partnersOf(member, when)) {
-    if (!isLost(one)) return false;
-    hasPartner = true;
-  }
-  return hasPartner || roster.membersAt(when).every((one) => one === member || isLost(one));
+  const partners = roster.partnersOf(member, when);
+  return partners.size > 0
+    ? [...partners].every(isLost)
+    : roster.membersAt(when).every((one) => one === member || isLost(one));
 }
 
 /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */

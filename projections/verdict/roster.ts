@@ -142,6 +142,32 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       ? all[0]
       : (all?.findLast((plan) => plan.from === null || timeOf(plan) <= timeOf(when)) ?? all?.[0]);
   }
+  /** By member: the last answer, and the times between which it holds. A hub that has lost every site is asked once for each. */
+  const partners = new Map<
+    string,
+    { readonly ids: ReadonlySet<string>; readonly from: number; readonly until: number }
+  >();
+  /** The members at the other ends of a member's services. */
+  function partnersOf(id: string, when: When): ReadonlySet<string> {
+    const [ms, known] = [timeOf(when), partners.get(id)];
+    if (known && known.from <= ms && ms < known.until) return known.ids;
+    const ids = new Set<string>();
+    let [from, until] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+    function holdsNow(span: Span): boolean {
+      for (const edge of [startOf(span), endOf(span)])
+        if (edge <= ms) from = Math.max(from, edge);
+        else until = Math.min(until, edge);
+      return holds(span, when);
+    }
+    for (const { service } of servicesAt().get(id) ?? []) {
+      for (const plan of plans.get(service.id) ?? []) holdsNow({ from: plan.from, until: null });
+      const { entry = '', exits = [] } = (holdsNow(service) && planOf(service.id, when)) || {};
+      for (const one of entry === id ? exits : exits.includes(id) ? [entry] : [])
+        if (holdsNow(things.get(one) ?? NEVER)) ids.add(one);
+    }
+    partners.set(id, { ids, from, until });
+    return ids;
+  }
   /** The other gateway of a member's site. */
   const partnerOf = (id: string, when: When): string | undefined =>
     siteOf.get(id)?.gateway_ids.find((one) => one !== id && holds(things.get(one) ?? NEVER, when));
@@ -198,14 +224,7 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       last = { from: when.from, plans };
       return plans;
     },
-    /** The members at the other ends of a member's services. One may come several times. */
-    *partnersOf(id: string, when: When): Generator<string> {
-      for (const { service } of servicesAt().get(id) ?? []) {
-        const { entry = '', exits = [] } = (holds(service, when) && planOf(service.id, when)) || {};
-        for (const one of entry === id ? exits : exits.includes(id) ? [entry] : [])
-          if (holds(things.get(one) ?? NEVER, when)) yield one;
-      }
-    },
+    partnersOf,
     membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),
     /** A fault that had ended before a service or a member existed explains nothing about it. */
     isNewerThan: (id: string | null, fault: Span): boolean =>
