@@ -19,6 +19,7 @@ import {
   earlier,
   endOf,
   mayFollow,
+  type Span,
   spanOver,
 } from './spans.ts';
 import type { Account, AffectedService, ClusterIncident, Evidence, Incident, Story } from './story.ts';
@@ -283,7 +284,7 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
     const own = incidentsOf[fault]([...open].filter((one) => !isAftermath(one) && faultOf(one) === fault));
     for (const report of own.flatMap(({ reports }) => reports)) open.delete(report);
     drafts.push(...own);
-    // Each report goes to the newest incident that explains it, and prefers one that it overlaps.
+    // Each report goes to the newest incident that explains it, and prefers one in which it began, or that it overlaps.
     const newestFirst = own
       .map((draft) => {
         const problem = problemOf(draft.cause);
@@ -299,7 +300,9 @@ function draftsOf(evidence: Evidence, roster: RosterIndex): readonly Draft[] {
           problem.acts === 'at_edges' ? mayCause(draft, problem, report) : mayFollow(span, report);
         return isInTime && isLinked(link, draft, report);
       });
-      const { draft } = fitting.find(({ span }) => distance(span, report) === 0) ?? fitting[0] ?? {};
+      const during = (time: Span) => fitting.find(({ span }) => distance(span, time) === 0);
+      const onset = { from: report.from, until: report.from ?? report.until };
+      const { draft } = during(onset) ?? during(report) ?? fitting[0] ?? {};
       if (draft && open.delete(report)) draft.reports.push(report);
     }
   }

@@ -157,6 +157,18 @@ t.test('a crash explains nothing about a service that was created after it', asy
   t.strictSame([blamed(0), blamed(125)], [['web'], []]);
 });
 
+t.test('a lasting failure belongs to the outage in which it began, and not to a later crash', async (t) => {
+  const { incidents } = story({
+    ...{ depot: {}, dr: {} },
+    shop: { downtimes: [down('agent_crashed', 90, 112)] },
+    hq: { downtimes: [down('agent_crashed', 150, 170)], periods: [failed('web', 111)] },
+  });
+  t.strictSame(
+    incidents.map(({ sites, services }) => [...sites, ...services.map(({ name }) => name)]),
+    [['shop', 'web'], ['hq']],
+  );
+});
+
 t.test('both ends of a dead uplink blame each other, and the isolated one is at fault', async (t) => {
   const twice = (peer: string) => [lost(peer, 130, 200), lost(peer, 1_030, 1_100)];
   t.strictSame(
