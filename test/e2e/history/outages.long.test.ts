@@ -70,10 +70,12 @@ async function stage(sites: Sites, seed: number) {
     const set = async (value: string) => {
       for (const name of ['hq-rome', 'paris-hq'])
         await sites.arctic('services', 'update', name, '--on-failure', value, '--yes');
+      await sites.applied();
     };
     await set('direct');
     await outage('rome', undefined, 15_000);
     await set('reject');
+    for (const site of ['hq', 'paris'] as const) await sites.connect(site, 'rome');
     await sleep(TOLERANCE_MS);
   }
   async function change(site: keyof typeof networks, add: readonly string[], remove: readonly string[] = []) {
@@ -87,6 +89,7 @@ async function stage(sites: Sites, seed: number) {
   }
   async function addUsed(site: keyof typeof networks, cidr: string) {
     await change(site, [cidr]);
+    await sites.applied();
     await use(site, cidr);
   }
   const branch = () => BRANCHES[Math.floor(random.fraction() * BRANCHES.length)] ?? 'paris';

@@ -24,6 +24,7 @@ const MIN_PAUSE_MS = 1_000;
 const ECHO = `
 import socket, sys
 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind((sys.argv[1], 7000))
+listener = socket.create_server((sys.argv[1], 7001))
 while True: s.sendto(*s.recvfrom(99))`;
 const PROBES = `
 import socket, sys, threading, time
@@ -43,6 +44,7 @@ def ping():
 threading.Thread(target=ping).start()
 while True:
     s = socket.socket(); s.settimeout(0.5); s.connect_ex((sys.argv[1], 7000)); s.close(); time.sleep(0.3)`;
+const CONNECT = 'import socket, sys, time; s = socket.create_connection((sys.argv[1], 7001), 5); time.sleep(0.5)';
 const CAPTURE = `
 import socket, time
 s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800)); s.setsockopt(1, 33, 1 << 24)
@@ -147,6 +149,12 @@ export async function watchSites(t: Test, program: readonly string[] = arcticCom
     async setNetworks(site: Site, networks: readonly string[]): Promise<void> {
       await call('PUT', `/v1/sites/${ids.get(site)}`, { networks });
     },
+    applied: () => applied(members),
+    /** The failure of connections lasts until one succeeds. */
+    connect: (from: Site, to: Site) =>
+      eventually(`${from} connects to ${to}`, () =>
+        lab.exec(lanHostOf(SITES, from), ['python3', '-Sc', CONNECT, `${LANS[to]}.2`]),
+      ),
     cut(site: Site) {
       const { ipv4 } = lab.host(site).address;
       return filter(`ip saddr ${ipv4} drop`, `ip daddr { ${ipv4}, ${networksOf(site)} } drop`);
