@@ -124,11 +124,11 @@ async function stage(sites: Sites, seed: number) {
     },
   ].map((step) => ({ step, order: random.fraction() }));
   for (const { step } of steps.sort((a, b) => a.order - b.order)) await step();
-  // The last network leaves for good, and is released.
+  // The last network leaves for good, and is released. 1.11 blocks no such network.
   const [site, cidr] = [branch(), publicNetwork(50)];
   await addUsed(site, cidr);
   await change(site, [], [cidr]);
-  await sites.arctic('sites', 'release', cidr, '--yes');
+  if (!release) await sites.arctic('sites', 'release', cidr, '--yes');
   await sleep(5_000);
   return { outages, owners, alarms };
 }

@@ -44,7 +44,8 @@ def ping():
 threading.Thread(target=ping).start()
 while True:
     s = socket.socket(); s.settimeout(0.5); s.connect_ex((sys.argv[1], 7000)); s.close(); time.sleep(0.3)`;
-const CONNECT = 'import socket, sys, time; s = socket.create_connection((sys.argv[1], 7001), 5); time.sleep(0.5)';
+const CONNECT =
+  'import socket, sys, time; s = socket.create_connection((sys.argv[1], 7001), 5); time.sleep(0.5)';
 const CAPTURE = `
 import socket, time
 s = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800)); s.setsockopt(1, 33, 1 << 24)
