@@ -173,6 +173,17 @@ export function createFirewallReconciler(
     return families;
   }
 
+  /** The services that had `direct` in the last pass. */
+  let mayBypass: ReadonlySet<string> = new Set();
+
+  /** After a switch to `reject`, the capture no longer counts the dials of a former bypass. So the guard must stop them first. */
+  function inSafeOrder(plan: TablesPlan, { services }: DesiredFirewall): TablesPlan {
+    if (!services.some((one) => one.on_failure === 'reject' && mayBypass.has(one.service_id))) return plan;
+    const isGuard = ({ table }: TablesPlan['steps'][number]): number =>
+      Number(table.name === GUARD_TABLE.name);
+    return { ...plan, steps: plan.steps.toSorted((a, b) => isGuard(b) - isGuard(a)) };
+  }
+
   /** `reject` must hold while the capture fails. The pass reports that first failure, and its retry reads both tables. */
   async function applyGuard(plan: TablesPlan): Promise<void> {
     const steps = plan.steps.filter(({ table }) => table.name === GUARD_TABLE.name);
@@ -246,7 +257,10 @@ export function createFirewallReconciler(
       try {
         await applySysctls(kernel, plan.differences, memory);
         if (wanted && plan.routing) await applyRouting(kernel, plan.routing);
-        await tables.apply(plan.tables);
+        await tables.apply(inSafeOrder(plan.tables, plan.desired));
+        mayBypass = new Set(
+          plan.desired.services.flatMap((one) => (one.on_failure === 'direct' ? one.service_id : [])),
+        );
       } catch (error) {
         await applyGuard(plan.tables);
         throw error;
