@@ -35,7 +35,7 @@ const plan = {
   workloads: SITES_PLAN.workloads.filter(({ fromVlan, toVlan }) => !fromVlan && !toVlan),
 };
 const PAYMENTS = vlanOf(plan, HUB).join();
-/** A gateway does not block a public network that has left its site. */
+/** It leaves its site, and is released by mistake. */
 const SERVERS = '198.51.100.0/24';
 
 await withSimulatedCluster(plan, 1, async (cluster, world) => {
@@ -81,6 +81,7 @@ await withSimulatedCluster(plan, 1, async (cluster, world) => {
   await acts.start('paris');
   await on(2, '14:02:31');
   await netops(`sites update rome --remove-networks ${SERVERS}`, 'CHG-4711: tidy up the networks');
+  await netops(`sites release ${SERVERS}`, 'CHG-4711: tidy up the networks');
   await sleep(95_000);
   await netops(`sites update rome --add-networks ${SERVERS}`, 'CHG-4711: the servers are still in use');
   await on(3, '10:30:12');
