@@ -16,7 +16,7 @@ for (const hubNetworks of [['10.0.0.0/24'], ['10.0.0.0/8'], []])
         return { size: all.length, own: all.filter(({ onward_service_id }) => onward_service_id === id) };
       };
       const covers = ['b1', 'b2', 'b3', 'b4', 'b5', 'b6'];
-      for (const [at, name] of covers.entries()) join(admit(name, invite()), [`10.${at + 1}.0.0/24`]);
+      for (const [at, name] of covers.entries()) join(admit(name, invite()), `10.${at + 1}.0.0/24`);
       update('hq', { networks: hubNetworks }, { covers });
       for (const { id, name } of views.services
         .list()
