@@ -39,18 +39,21 @@ export const FIREWALL_OBSTRUCTS: Condition = {
     "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables. The severity is 'critical' while no client gets in or out.",
   symptoms: ['Traffic is not being routed', 'Connection timeout'],
   detect({ kernel }) {
-    const { obstacles, closed } = kernel ?? {};
+    const { obstacles, closed, surveyedClosed = [] } = kernel ?? {};
+    const directions = closed ?? surveyedClosed;
+    const isOneWay = directions.includes('outward') !== directions.includes('inward');
+    const severity = directions.length === 0 || isOneWay ? 'warning' : 'critical';
     if (obstacles === undefined || closed === undefined)
       return obstacles?.map((one) => ({
         subject: `${one.table} ${one.chain}`,
+        severity,
         text: obstacleText(one),
         steps: one.steps,
       }));
-    const isOneWay = closed.includes('outward') !== closed.includes('inward');
     return [
       {
         subject: subjectFor(closed),
-        severity: isOneWay ? 'warning' : 'critical',
+        severity,
         text: obstacles.map(obstacleText).join(' Also, '),
         steps: obstacles.flatMap(({ steps }) => steps),
       },
