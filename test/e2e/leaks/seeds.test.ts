@@ -2,4 +2,4 @@ import t from 'tap';
 import { testSeeds } from './invented.ts';
 
 t.jobs = 2;
-testSeeds(t, '2,7');
+testSeeds(t, process.env['ARCTIC_LONG'] ? '2,7' : '7');

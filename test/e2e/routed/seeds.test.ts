@@ -213,7 +213,7 @@ async function compare(t: Test, company: Company): Promise<void> {
   );
 }
 
-for (const seed of seeds('7,13')) {
+for (const seed of seeds(process.env['ARCTIC_LONG'] ? '7,13' : '7')) {
   const company = drawCompany(seed);
   t.test(`seed ${seed}`, { timeout: 550_000 }, async (t) => {
     t.comment(
