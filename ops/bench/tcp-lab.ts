@@ -104,6 +104,7 @@ export async function addService(
       name: `bench-${transport}`,
       target_peer_id: exit.identity.peer_id,
       transport_type: transport,
+      on_failure: 'reject',
       ...settings,
     },
   });

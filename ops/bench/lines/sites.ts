@@ -110,6 +110,7 @@ export async function createSites(way: string, link: LinkOptions, program?: stri
   }
   const cluster = await createCluster({
     ...(link === UNLIMITED ? {} : { link }),
+    forwardRules: 'apply',
     ...(program === undefined ? {} : { programOf: async () => [program] }),
   });
   await (way === 'api-port' ? addServiceOnApiPort(cluster) : addService(cluster, way, SERVER));

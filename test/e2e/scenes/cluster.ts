@@ -161,7 +161,7 @@ export interface ClusterOptions extends LabOptions {
   /** False: everybody stays a cluster of its own. */
   readonly join?: boolean;
   /** In place of the default of a new peer. */
-  readonly forwardRules?: 'skip';
+  readonly forwardRules?: 'apply' | 'skip';
   readonly env?: Readonly<Record<string, string>>;
   /** Settings of one host beside those. */
   readonly envOf?: (host: LabHost) => Promise<Readonly<Record<string, string>>>;
