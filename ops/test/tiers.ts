@@ -160,7 +160,6 @@ const SLOW = [
 
 /** These count as long files, because `.ci/run` has a cheaper test of their subject. */
 const SOAKED = [
-  'e2e/access/seeds',
   'e2e/agent/crash',
   'e2e/cluster/seeds',
   'e2e/console/site-map',

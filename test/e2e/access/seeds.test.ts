@@ -1,7 +1,7 @@
 /**
  * A seed draws offices and access rules. The clients and servers of all hosts must see what the model of rules.ts says, and running
- * flows must end with their access. Rules expire, two branches get a link, and the hub moves. In the last round one branch runs an
- * agent that enforces nothing.
+ * flows must end with their access. With ARCTIC_LONG, rules expire, two branches get a link, and the hub moves. In the last round one
+ * branch runs an agent that enforces nothing.
  */
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -303,6 +303,21 @@ async function play(t: Test, seed: number): Promise<void> {
     await applied(members);
   };
 
+  async function rearrange(): Promise<void> {
+    await expire();
+    const [hub, ...branches] = offices.map(({ name }) => name);
+    if (branches.length === 2) {
+      await round('a link', layOut('/v1/sites/link', { sites: branches }));
+      await round('other rules on the link');
+    }
+    await layOut('/v1/sites/connect', { hub: branches.at(-1) })();
+    await probe(
+      'the hub has moved',
+      Array.from({ length: PROBES }, () => drawFlow()),
+    );
+    await round(`other rules, while ${hub} is no hub`);
+  }
+
   // A new tunnel holds back some first datagrams.
   await probe(
     'without rules',
@@ -319,18 +334,7 @@ async function play(t: Test, seed: number): Promise<void> {
   t.same(added, [], 'a denial is no fault');
   await compareCounts();
   await compareWhich();
-  await expire();
-  const [hub, ...branches] = offices.map(({ name }) => name);
-  if (branches.length === 2) {
-    await round('a link', layOut('/v1/sites/link', { sites: branches }));
-    await round('other rules on the link');
-  }
-  await layOut('/v1/sites/connect', { hub: branches.at(-1) })();
-  await probe(
-    'the hub has moved',
-    Array.from({ length: PROBES }, () => drawFlow()),
-  );
-  await round(`other rules, while ${hub} is no hub`);
+  if (process.env['ARCTIC_LONG']) await rearrange();
 
   thief = offices[1];
   await members[1].agent.stop();
