@@ -25,7 +25,7 @@ const PERIOD = { beside: 500, alone: 2_000, exit: 3_000, rest: 25_000 };
  */
 const SILENCE_MS = { busy: 1_000, rest: 4_000 };
 /** Under traffic, two round trips of silence suffice from this time on. A busy host then still moves a call within 3 s. */
-const LEAST_SILENCE_MS = 500;
+const MIN_SILENCE_MS = 500;
 /** A pair without any traffic for so long is idle. Its ends then take turns (prober.ts), in place of the periods above. */
 const IDLE_MS = 60_000;
 /** An echo costs twice as much on a link, so both times at rest are this much longer there. */
@@ -347,7 +347,7 @@ export class Steering {
     way.alternates = isIdle && way === calls && !way.saves && judge.proven;
     if (way === calls && !way.saves && !way.alternates) {
       const longer = path.totals.link === LINK.open ? LINK_REST_MS : 0;
-      const soon = Math.max(LEAST_SILENCE_MS, 2 * (judge.roundTrip ?? SILENCE_MS.busy));
+      const soon = Math.max(MIN_SILENCE_MS, 2 * (judge.roundTrip ?? SILENCE_MS.busy));
       const silence = busy ? Math.min(SILENCE_MS.busy, soon) : SILENCE_MS.rest + longer;
       if (peer.role === 'exit') period = Math.min(period, PERIOD.exit + longer);
       if (now - judge.heardAt >= silence && !judge.dead) period = Math.min(period, silence);
