@@ -223,6 +223,7 @@ const ALONE = [
   'e2e/cluster/seeds',
   'e2e/history/why-slow.long',
   'e2e/membership/convergence-crowd.long',
+  'e2e/topologies/second-paths',
 ];
 
 const pathOf = (name: string): string => `test/${name}.test.ts`;
