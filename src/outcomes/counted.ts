@@ -4,9 +4,10 @@ import type { Nft, NftSet, NftTable } from '../kernel/contract.ts';
 import { textOfAddress } from '../kernel/rt/cidr.ts';
 import { clearMap } from '../rules/capture/clear-counts.ts';
 import { TABLE } from '../rules/capture/table.ts';
+import { GUARD_TABLE } from '../rules/guard/table.ts';
 import { FAMILIES } from '../rules/shared/select.ts';
 import type { DesiredTunnels } from '../rules/tunnel/desired.ts';
-import { notesMap, refusalsMap } from '../rules/tunnel/drop-probes.ts';
+import { deniedSet, notesMap, refusalsMap } from '../rules/tunnel/drop-probes.ts';
 import { TUNNEL_TABLE } from '../rules/tunnel/table.ts';
 import { type Recurring, recurring } from '../scheduling/recurring.ts';
 import type { Clock } from '../vocabulary/clock.ts';
@@ -27,7 +28,7 @@ interface Setting {
 
 export interface CountedDeps {
   readonly clock: Clock;
-  readonly nft: Pick<Nft, 'tallies'>;
+  readonly nft: Pick<Nft, 'tallies' | 'timedKeys'>;
   readonly desired: () => Promise<DesiredTunnels>;
   /** A text that changes whenever a reconciler has applied a change. */
   readonly applied: () => string;
@@ -183,6 +184,13 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     return [];
   }
 
+  async function drops(desired: DesiredTunnels): Promise<readonly Growth[]> {
+    const notes = desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [];
+    const families = notes.length > 0 && desired.firewall.access ? FAMILIES : [];
+    const denied = await Promise.all(families.map((family) => nft.timedKeys(GUARD_TABLE, deniedSet(family))));
+    return readDrops(notes, desired, new Set(denied.flat().map(({ key }) => key)));
+  }
+
   async function read(): Promise<void> {
     const desired = await deps.desired();
     const before = last;
@@ -192,7 +200,7 @@ export function createCountedOutcomes(deps: CountedDeps): OutcomeSource & Recurr
     hasCounts = false;
     const grown = [
       ...readClear(desired.firewall.services.length > 0 ? await tallies(TABLE, clearMap) : [], desired),
-      ...readDrops(desired.iptun.peers.length > 0 ? await tallies(TUNNEL_TABLE, notesMap) : [], desired),
+      ...(await drops(desired)),
       ...readRefusals(checksSources ? await tallies(TUNNEL_TABLE, refusalsMap) : [], desired).filter(
         ({ service_id, packet }) => !deps.isLocal?.(service_id, sampleOf(packet).source),
       ),

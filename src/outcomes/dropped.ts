@@ -97,7 +97,12 @@ export function createDropReader(findOwner = ownerOf) {
   /** By note: its packets at the last reading, and how many of them were reported. */
   let before = new Map<string, { readonly packets: number; readonly reported: number }>();
 
-  return (notes: readonly NftTally[], desired: DesiredTunnels): readonly Growth[] => {
+  /** `denied`: the keys of the notes whose packets the access rules drop. */
+  return (
+    notes: readonly NftTally[],
+    desired: DesiredTunnels,
+    denied?: ReadonlySet<string>,
+  ): readonly Growth[] => {
     const known = before;
     before = new Map();
     return notes.flatMap(({ key, data = '', packets, idleMs }) => {
@@ -106,7 +111,7 @@ export function createDropReader(findOwner = ownerOf) {
       const isStuck = isSame && (idleMs >= STUCK_MS || (packets > last.packets && packets >= STUCK_PACKETS));
       const reported = isSame ? last.reported : 0;
       before.set(key + data, { packets, reported: isStuck ? packets : reported });
-      if (!isStuck || packets === reported) return [];
+      if (!isStuck || packets === reported || denied?.has(key)) return [];
       const bytes = Buffer.from(key, 'hex');
       const packet = { protocol: bytes.readUInt8(bytes.length - 8), ...readSample(data) };
       const owner = findOwner(desired, packet, bytes);

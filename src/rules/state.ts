@@ -178,6 +178,8 @@ export const TIMED_SETS = {
   logged_clients: ['guard', MINUTE, 'access_log*', 'agent', 16_384],
   /** The packets that would open a flow again after its access was withdrawn. */
   withdrawn: ['guard', STREAM_MS, 'agent access_client access_own access_peer', 'agent access_client access_own access_peer', MAX_FLOWS],
+  /** The senders whose packets out of a tunnel an access rule has dropped. A key outlives its note in `unfinished`. */
+  denied: ['guard', 10 * SECOND, 'access_refuse', 'agent'],
   /** A host in a mapped network, and a client that reaches it directly. TCP's keepalives come every two hours. */
   direct_pairs: ['guard', 3 * HOUR, 'unmap', 'map_client', MAX_FLOWS],
   /** Counts of the packets to networks that have left a site. */

@@ -62,6 +62,7 @@ import {
   segment,
   tcp,
 } from '../shared/shortcuts.ts';
+import { deniedSet, noteDenial } from '../tunnel/drop-probes.ts';
 import { accessCounts, countRule } from './counters.ts';
 import { compileJudges } from './judges.ts';
 import { admissionChain, logRules, logSets } from './log.ts';
@@ -95,6 +96,7 @@ const refusalChains: readonly NftChain[] = [
   {
     name: 'access_refuse',
     rules: [
+      ...noteDenial(outOfTunnel),
       rule('out of a tunnel', ...outOfTunnel, verdict('drop')),
       // A reset for a stray segment could end a connection that is allowed.
       rule('invalid', ...matchCtState('invalid'), verdict('drop')),
@@ -264,7 +266,7 @@ export function compileAccess(desired: DesiredFirewall, access: DesiredAccess, a
       LIMITED,
       limited.map(({ mark }) => mark),
     ),
-    ...FAMILIES.flatMap((family) => [accessCounts(family), withdrawnSet(family)]),
+    ...FAMILIES.flatMap((family) => [accessCounts(family), withdrawnSet(family), deniedSet(family)]),
   ];
   const isTranslated = matchCtStatus({ dnat: true, confirmed: false });
   const toUplink = [...notOutOfTunnel, jumpTo('access_uplink')];

@@ -22,6 +22,7 @@ import {
   matchFamily,
   notInSet,
   portBytes,
+  renewInSet,
   storeMeta,
   verdict,
 } from '../../kernel/nft/expressions.ts';
@@ -45,6 +46,8 @@ export const notesMap = (family: IpFamily): NftSet => tallyMap('unfinished', fam
 /** The packets whose source an exit has refused. Only their tunnel tells which site sent them, so its mark precedes the key of a note. */
 export const refusalsMap = (family: IpFamily): NftSet =>
   tallyMap('refused', family, ['mark', ...keyTypes(family)]);
+/** In the guard, which cannot strike out a note of another table. */
+export const deniedSet = (family: IpFamily): NftSet => timedSet('denied', family, keyTypes(family));
 const probedSet = (family: IpFamily): NftSet => timedSet('probed', family, keyTypes(family));
 const passedSet = (family: IpFamily): NftSet => timedSet('passed', family, keyTypes(family));
 export const probeSets: readonly NftSet[] = FAMILIES.flatMap((family) => [
@@ -121,6 +124,13 @@ export const strikeOutBehindNat: readonly NftRule[] = [
   },
   ...strikeOut,
 ];
+
+/** For a packet that an access rule is about to drop. Its note then shows no fault. */
+export const noteDenial = (when: readonly NftExpression[]): readonly NftRule[] =>
+  FAMILIES.map((family) => ({
+    comment: `its drop is intended, ${family}`,
+    expressions: [...when, ...loadKey(family), renewInSet(deniedSet(family).name)],
+  }));
 
 /** Drops a packet out of a tunnel, and counts it for that tunnel. */
 export const refuseSource: readonly NftRule[] = [

@@ -4,6 +4,9 @@
  */
 import ipaddr from 'ipaddr.js';
 import t from 'tap';
+import { GUARD_TABLE } from '../../../src/rules/guard/table.ts';
+import { FAMILIES } from '../../../src/rules/shared/select.ts';
+import { deniedSet } from '../../../src/rules/tunnel/drop-probes.ts';
 import { seeds } from '../../seeds.ts';
 import { seededRandom } from '../../simulation/virtual-clock.ts';
 import { joinByVeth, makeSpaces } from '../netns.ts';
@@ -35,8 +38,13 @@ const ARRIVALS = { lan0: 'hq', arctun0002: 'paris', arctun0003: 'rome' };
 
 const within = (address, cidr) =>
   address.includes(':') === cidr.includes(':') && ipaddr.parse(address).match(ipaddr.parseCIDR(cidr));
-const siteOf = (address) =>
-  Object.keys(SITES).find((site) => SITES[site].some((cidr) => within(address, cidr)));
+const SITE_OF = new Map(
+  ADDRESSES.map((address) => [
+    address,
+    Object.keys(SITES).find((site) => SITES[site].some((cidr) => within(address, cidr))),
+  ]),
+);
+const siteOf = (address) => SITE_OF.get(address);
 const isNamed = (end, site) => end === site || (end === 'branches' && site !== undefined && site !== 'hq');
 const has = (address) => (end) =>
   end === 'all' ||
@@ -93,6 +101,7 @@ for space, source, source_port, destination, port in json.loads(sys.argv[1]):
 const WITNESS = `table inet witness { set seen { type inet_service; flags dynamic; }
   chain first { type filter hook prerouting priority -500; udp dport 9 add @seen { udp sport } drop; }
   chain last { type filter hook prerouting priority 0; add @seen { udp sport } drop; }; }`;
+const SEEN = { name: 'seen', keyTypes: ['inet_service'] };
 
 for (const [seed, isSites] of [
   ...seeds('1-2').map((one) => [one, false]),
@@ -157,15 +166,24 @@ for (const [seed, isSites] of [
     const markers = spaces.map(({ path }, at) => [path, '10.9.9.9', 1 + at, '10.9.9.8', 9]);
     await gateway.exec('python3', '-Sc', SEND, JSON.stringify([...sent, ...markers]));
     let seen = [];
-    while (!markers.every(([, , port]) => seen.includes(String(port))))
-      seen =
-        (await gateway.exec('nft', 'list set inet witness seen')).split('elements')[1]?.match(/\d+/g) ?? [];
+    while (!markers.every(([, , port]) => seen.includes(port)))
+      seen = (await kernel.nft.timedKeys({ family: 'inet', name: 'witness' }, SEEN)).map(({ key }) =>
+        Number.parseInt(key, 16),
+      );
+    const excused = await Promise.all(
+      FAMILIES.map((one) => kernel.nft.timedKeys(GUARD_TABLE, deniedSet(one))),
+    );
 
     const isRight = (packet, at) =>
       passes(rules, packet) || (isSites && mayAnswer(rules, packet, 40_000 + at));
-    const wrong = packets.filter((packet, at) => seen.includes(String(40_000 + at)) !== isRight(packet, at));
+    const wrong = packets.filter((packet, at) => seen.includes(40_000 + at) !== isRight(packet, at));
     const passing = packets.filter(isRight).length;
     t.same(wrong.map(String).slice(0, 10), [], `${passing} of ${packets.length} packets pass`, {
       rules: rules.map((one) => Object.values(one).join(' ')),
     });
+    t.same(
+      new Set(excused.flat().map(({ key }) => Number.parseInt(key.slice(-8, -4), 16) - 40_000)),
+      new Set(packets.flatMap((packet, at) => (packet[0] === 'lan0' || isRight(packet, at) ? [] : at))),
+      'the search for dropped packets knows each denial behind a tunnel',
+    );
   });

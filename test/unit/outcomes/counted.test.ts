@@ -31,6 +31,7 @@ function watch() {
     opened: 0,
     isIdle: false,
     dumps: 0,
+    denied: [] as string[],
   };
   const watchRecovery = createRecovery({
     desired: () => desired,
@@ -43,6 +44,7 @@ function watch() {
     isIdle: () => kernel.isIdle,
     clock,
     nft: {
+      timedKeys: async () => kernel.denied.map((key) => ({ key })),
       async tallies(_, { name }) {
         kernel.dumps += 1;
         if (kernel.isIdle && kernel.clear === 0) return [];
@@ -134,6 +136,19 @@ t.test('the old rules of a slow pass are no fault, but those of a stuck one are'
   kernel.isPending = true;
   t.strictSame(await seconds(8, () => kernel.clear++), ['bypassed 8']);
   t.match((await seconds(5, () => kernel.clear++)).join(), 'unencrypted');
+});
+
+t.test('the packets that an access rule drops are no fault, also once the rule allows them', async (t) => {
+  const { kernel, desired, seconds } = watch();
+  desired.firewall = { ...firewall, access: {} as never };
+  await seconds(5);
+  const note = { packets: 0, idleMs: 0 };
+  const stream = () => (note.packets += 10);
+  Object.assign(kernel, { note, denied: ['0a010002060000009c400000'] });
+  t.strictSame(await seconds(8, stream), []);
+  kernel.denied = ['0a010002060000009c410000'];
+  t.strictSame(await seconds(3), []);
+  t.strictSame(await seconds(1, stream), ['dropped 10']);
 });
 
 t.test("a hub's guard refuses the packets for a dead tunnel as intended", async (t) => {
