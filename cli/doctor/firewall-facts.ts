@@ -76,7 +76,7 @@ export async function firewallFacts(
         services ? askConfiguration(client) : { appliesForwardRules: true, routes: [] },
     });
     gaps.push(...unchecked);
-    return { ...found, kernel: { ...kernel, ...found.kernel, surveyedClosed: closed } };
+    return { ...found, kernel: { ...kernel, ...found.kernel, closed } };
   } catch (error) {
     gaps.push(`firewall: ${toFailure(error).message}`);
     return {};

@@ -90,7 +90,7 @@ export function factsOf(context: ApiContext): Facts {
     ...(context.hostFacts === undefined ? {} : { host: context.hostFacts() }),
     ...(context.lockedSysctls && { lockedSysctls: context.lockedSysctls() }),
     ...(context.kernelFacts && {
-      kernel: { ...context.kernelFacts, obstacles: [], ...context.closedFirewall?.() },
+      kernel: { ...context.kernelFacts, obstacles: [], ...context.closedFirewall?.(), joinsObstacles: true },
     }),
   };
   if (!readiness.license) return common;

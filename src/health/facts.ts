@@ -148,10 +148,10 @@ export interface KernelFacts {
   readonly closedInputs: readonly PortRule[];
   /** Chains of the host's own firewall that refuse what they do not know, and know nothing of what the agent carries. */
   readonly obstacles: readonly FirewallObstacle[];
-  /** The obstacles pass no client in these directions. Only the agent sets it, and it omits all lesser obstacles. */
+  /** The obstacles pass no client in these directions. */
   readonly closed?: readonly Direction[];
-  /** The same from the survey of `doctor`, which reports each obstacle with its own remedy. */
-  readonly surveyedClosed?: readonly Direction[];
+  /** The agent records a closed firewall as one outage. `doctor` lists each obstacle with its own remedy. */
+  readonly joinsObstacles?: true;
 }
 
 interface FirewallChain {

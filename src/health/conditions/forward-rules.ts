@@ -39,11 +39,10 @@ export const FIREWALL_OBSTRUCTS: Condition = {
     "This host's firewall blocks traffic that Arctic carries. 'arctic doctor' prints the commands for ufw, firewalld, Docker, nftables or iptables. The severity is 'critical' while no client gets in or out.",
   symptoms: ['Traffic is not being routed', 'Connection timeout'],
   detect({ kernel }) {
-    const { obstacles, closed, surveyedClosed = [] } = kernel ?? {};
-    const directions = closed ?? surveyedClosed;
-    const isOneWay = directions.includes('outward') !== directions.includes('inward');
-    const severity = directions.length === 0 || isOneWay ? 'warning' : 'critical';
-    if (obstacles === undefined || closed === undefined)
+    const { obstacles, closed = [], joinsObstacles } = kernel ?? {};
+    const isOneWay = closed.includes('outward') !== closed.includes('inward');
+    const severity = closed.length === 0 || isOneWay ? 'warning' : 'critical';
+    if (!obstacles?.length || !joinsObstacles)
       return obstacles?.map((one) => ({
         subject: `${one.table} ${one.chain}`,
         severity,
