@@ -2,9 +2,8 @@ import { EXIT } from '../../src/vocabulary/errors.ts';
 import { isPosition, utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Run } from '../command.ts';
 import { orRefusal, Refusal, usageFailure } from '../failure.ts';
-import { askMembers } from '../members/members.ts';
 import { readBound } from '../parse/filters.ts';
-import { answersOf, type Hosts } from '../status/each-member.ts';
+import { memberAnswers, ownAnswers } from '../status/each-member.ts';
 import { layOut } from '../status/screen.ts';
 import {
   changeSection,
@@ -43,14 +42,6 @@ export const status: Run = async (context, input) => {
   const state = await client.get('/v1/status', { query: { details: details || all || !isText } });
   const activity = await orRefusal(client.get('/v1/activity', { query: { since } }));
   const { story, sites } = state;
-  // The JSON has the hosts' own answers, which no report holds. The text needs only the state.
-  const asked = state.members
-    .filter(({ is_local }) => !isText && (all || is_local))
-    .map(({ id, name, is_local }) => ({ peer_id: id, name, is_local }))
-    .sort((a, b) => Number(b.is_local) - Number(a.is_local));
-  const hosts: Hosts = await askMembers(client, asked, (host, { peer_id }) =>
-    answersOf(host, peer_id, state, since),
-  );
 
   const now = clock.now();
   const isWhole = details || since !== undefined;
@@ -96,12 +87,10 @@ export const status: Run = async (context, input) => {
     ];
     return layOut(top.join('\n'), sections, context, details);
   }
+  const own = isText ? {} : await ownAnswers(client, state, activity);
   await output.either(
-    { ...hosts[0]?.answer, story, ...(sites && { sites }), ...(all && { members: hosts }) },
+    { ...own, story, ...(sites && { sites }), ...(all && { members: memberAnswers(state) }) },
     screen,
   );
-  const isComplete = isText
-    ? !all || !state.members.some(isSilent)
-    : hosts.every(({ error }) => error === null);
-  return isComplete ? EXIT.success : EXIT.connection;
+  return all && state.members.some(isSilent) ? EXIT.connection : EXIT.success;
 };

@@ -11,7 +11,7 @@ import { remarksText } from '../text/event-line.ts';
 import { sizeText } from '../text/figures.ts';
 import { storyEntries, withoutDay } from '../text/incidents.ts';
 import { pathLines } from '../text/paths.ts';
-import type { Activity, State } from './each-member.ts';
+import { type Activity, ownFirst, type State } from './each-member.ts';
 import type { Section } from './screen.ts';
 
 interface View {
@@ -40,9 +40,6 @@ const grouped = <T extends { readonly name: string }>(
     const shown = `${names.slice(0, most).join(', ')}${names.length > most ? ` and ${names.length - most} more` : ''}`;
     return names.length === 0 ? [] : [`${state}: ${shown}`];
   });
-
-const ownFirst = (members: State['members']) =>
-  members.toSorted((a, b) => Number(b.is_local) - Number(a.is_local));
 
 export const isSilent = ({ contact }: State['members'][number]): boolean =>
   contact === 'unreachable' || contact === 'pending';

@@ -18,7 +18,7 @@ export const STATUS: Group = {
         {
           ...ALL_MEMBERS,
           summary:
-            "Also show every member's version and network paths. The exit code is 4 if any member does not respond. With --json, the command queries each member itself.",
+            "Also show every member's version and network paths. The exit code is 4 if any member does not respond.",
         },
         {
           name: 'details',

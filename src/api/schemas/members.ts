@@ -2,14 +2,15 @@
 
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
-import { Drift, DriftThen } from './drift.ts';
+import { ClusterStatus } from './cluster.ts';
+import { Drift, DriftThen, RepairedFields } from './drift.ts';
 import { Nullable, strict } from './fields.ts';
 import { Incidents, Story } from './incidents.ts';
 import { ClientRate, ClientsNow, Measurement, Usage } from './measurements.ts';
 import { PeerWithLine } from './peers.ts';
 import { History, Problems, Status } from './questions.ts';
 import { Service } from './services.ts';
-import { Pace, SidesTraffic, Traffic } from './traffic.ts';
+import { Pace, Resumption, SidesTraffic, Traffic } from './traffic.ts';
 
 const member = {
   name: Type.String(),
@@ -123,10 +124,34 @@ export const StatusThen = Type.Object(
   strict,
 );
 
+const MemberStatus = Type.Object(
+  {
+    cluster: Type.Object(
+      {
+        ...Type.Pick(ClusterStatus, ['peer_id', 'conditions']).properties,
+        version: Nullable(Type.String()),
+        resumption: Type.Optional(Resumption),
+      },
+      strict,
+    ),
+    services: Nullable(Type.Array(Type.Pick(Service, ['id', 'name', 'verdict'], strict)), {
+      description: 'Those that enter at the member.',
+    }),
+    activity: Nullable(Type.Object(RepairedFields, strict), { description: 'Of the last hour.' }),
+    incidents: Incidents,
+  },
+  {
+    ...strict,
+    description: "The member's report. Other members report only their warnings and critical conditions.",
+  },
+);
+
 export const StatusOfAll = Type.Object(
   {
     ...Status.properties,
-    members: Type.Array(Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(Status) }, strict)),
+    members: Type.Array(
+      Type.Object({ peer_id: PeerIdField, ...member, answer: Nullable(MemberStatus) }, strict),
+    ),
   },
   strict,
 );

@@ -94,6 +94,12 @@ const Member = Type.Object(
       }),
     ),
     resumption: Type.Optional(Resumption),
+    repaired_count: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description: 'With `details` and `history.read`: its repairs in the last hour.',
+      }),
+    ),
   },
   strict,
 );

@@ -226,6 +226,7 @@ function* stateFrom(
       ...(details &&
         report && {
           ...{ peers: report.peers, resumption: report.resumption },
+          ...(sees.history && { repaired_count: report.repaired_count }),
           conditions: report.conditions.map((one) => ({ ...one, remedy: remedyText(one.steps) })),
           incidents: worstFirst(
             incidentsOf(evidenceOf(roster, [accountOf(id, report)])).filter(
