@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { forEachOf, type Work } from '../../src/scheduling/slices.ts';
 import type { Cidr, PeerId } from '../../src/vocabulary/brand.ts';
-import { choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
+import { choiceOf, choiceSuffix, isNarrowed } from '../../src/vocabulary/net/route-choice.ts';
 import { hiddenAt, secondPrefixes } from '../sites/mappings.ts';
-import { matchesOf } from '../sites/matches.ts';
+import { unrankedMatches } from '../sites/matches.ts';
 import { connectionOf } from '../sites/stored-connections.ts';
 import { relaysOf } from '../sites/table.ts';
 import type { ServiceView, Views } from '../views.ts';
@@ -69,11 +69,17 @@ export function* listDestinations(
   services: DesiredServices['tproxy'],
 ): Work<ListedState['tproxy']> {
   const exits = [];
+  /** The connection of each branch lists the networks of all sites. */
+  const shared = new Map<Prefixes['dest_cidr'], Prefixes>();
   for (const { has_interface, ...exit } of services.exits) {
     const destinations: Prefixes[] = has_interface ? [{ source_cidr: null, dest_cidr: null }] : [];
-    yield* forEachOf(matchesOf(views, exit.service_id), (route) => {
-      const { source_cidr, dest_cidr } = route;
-      if (matchesTraffic(route)) destinations.push({ source_cidr, dest_cidr, ...choiceOf(route) });
+    yield* forEachOf(views.routes.ofService(exit.service_id), (route) => {
+      for (const match of unrankedMatches(views, route).filter(matchesTraffic)) {
+        const { source_cidr, dest_cidr } = match;
+        const one = { source_cidr, dest_cidr, ...choiceOf(match) };
+        const isShared = route.is_derived && source_cidr === null && !isNarrowed(match);
+        destinations.push(isShared ? shared.getOrInsert(dest_cidr, one) : one);
+      }
     });
     exits.push({ ...exit, destinations });
     yield;

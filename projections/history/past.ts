@@ -110,6 +110,7 @@ export function* advance(
 ): Work<Past> {
   let last: StoredEvent | undefined;
   for (const page of pages) {
+    past.fold.foresee(page);
     for (const event of page) {
       if (event.position > past.position) past.position = event.position;
       if (!past.fold.apply(event)) continue;

@@ -56,6 +56,13 @@ function expand<Row extends Route>(
     .filter(matchesTraffic);
 }
 
+/** The matches of one route without their ranks. Nothing keeps them, because all branches together have the square of the sites. */
+export function unrankedMatches(views: Views, route: RouteView): readonly RouteView[] {
+  if (!followsSites(route)) return [route];
+  const [sites, entry] = [views.sites(), views.services.get(route.service_id)?.source_peer_id];
+  return expand(route, sites, entry, sparesSites(views, sites, entry));
+}
+
 const expanded = new WeakMap<
   readonly Route[],
   { readonly sites: SitesView; readonly terms: string; readonly matches: readonly Route[] }

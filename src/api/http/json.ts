@@ -91,6 +91,23 @@ function* listPieces(items: Iterable<unknown>): Generator<string> {
   yield ']';
 }
 
+/** V8 allows no longer text. The buffer only reserves these addresses. */
+const MAX_BYTES = 2 ** 29;
+const GROWTH_BYTES = 2 ** 20;
+
+/** The answer as UTF-8, without a second copy as one text. */
+export function jsonBytes(answer: object): Uint8Array {
+  const buffer = new ArrayBuffer(0, { maxByteLength: MAX_BYTES });
+  const encoder = new TextEncoder();
+  let length = 0;
+  for (const piece of piecesOf(answer)) {
+    const needed = length + 3 * piece.length;
+    if (needed > buffer.byteLength) buffer.resize(needed + GROWTH_BYTES);
+    length += encoder.encodeInto(piece, new Uint8Array(buffer, length)).written;
+  }
+  return new Uint8Array(buffer, 0, length);
+}
+
 /** `preSerialization`: replaces Fastify's serialiser, which cannot pause. */
 export async function serialise(
   _request: FastifyRequest,

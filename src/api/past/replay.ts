@@ -2,6 +2,7 @@
 import type { ItemChange } from '../../../projections/history/difference.ts';
 import { differenceAt, stateAt } from '../../../projections/history/replay-question.ts';
 import type { Moment } from '../../vocabulary/time/moment.ts';
+import { jsonBytes } from '../http/json.ts';
 import type { PastContext } from './context.ts';
 
 type ReplayQuestion = Parameters<typeof stateAt>[1] & {
@@ -35,4 +36,4 @@ async function answerTo(past: PastContext, { from, isAdmin, ...question }: Repla
 }
 
 export const replayed = async (past: PastContext, question: ReplayQuestion) =>
-  new TextEncoder().encode(JSON.stringify(await answerTo(past, question)));
+  jsonBytes(await answerTo(past, question));
