@@ -43,6 +43,7 @@ import type { Thing } from './directory.ts';
 import type { EventSummary } from './drift-history.ts';
 import { contestedFields } from './explain.ts';
 import { createInviters } from './inviter.ts';
+import { createJoinSeries } from './join-series.ts';
 import { lossesOf } from './losses.ts';
 import { createRemarks, type RemarkedLog, type StoryRemarks } from './remarks.ts';
 import { rewindsAbout } from './rewinds.ts';
@@ -239,7 +240,13 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     if (newest.push(entry) >= 2 * limit) newest = newest.sort(inOrder).slice(-limit);
   };
 
-  function* review(keys: readonly Iterable<RouteKey>[], network: Cidr, cause: Entry): Work {
+  /** @param joined by gateway, the cause of its own routes */
+  function* review(
+    keys: readonly Iterable<RouteKey>[],
+    network: Cidr,
+    last: Entry,
+    joined?: ReadonlyMap<string, Entry>,
+  ): Work {
     const policy = accessPolicy(fold);
     const shown = new Map(listedRules(fold).map((rule) => [rule.key, rule]));
     const touches = (cidr: Cidr) => overlapping.getOrInsertComputed(cidr, () => overlaps(cidr, network));
@@ -259,6 +266,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       const isSame = inputs.length > 0 && inputs.every((one, at) => one === reviewed.get(key)?.[at]);
       reviewed.set(key, inputs);
       if (isSame) continue;
+      const cause = (service && joined?.get(service.source_peer_id)) || last;
       const before = open.get(key);
       const now = new Map<string, Period>();
       // The table of sites keeps the traffic to a site from the connection to the internet.
@@ -282,6 +290,13 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
     }
   }
 
+  const joins = createJoinSeries<Entry>(fold);
+  function* reviewJoins(): Work {
+    const causes = joins.take();
+    const last = [...causes.values()].at(-1);
+    if (last && typeof of === 'string') yield* review([...routesOf.values()], of, last, causes);
+  }
+
   const rankOf = (event: StoredEvent): number => {
     const made = happenedAt(log, event);
     if (typeof of !== 'string' || made < joined) return made - AFTER_ANY_TIME;
@@ -297,10 +312,16 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   for (const [at, position] of positions.entries()) {
     const event = eventAt(log, position);
     if (event === undefined) continue;
-    const entry = { event, ms: happenedAt(log, event), change: applyChange(fold, event) };
+    const isJoin = typeof of === 'string' && joins.isPart(log.check(event), isTold(event));
+    if (!isJoin) yield* reviewJoins();
+    // The former values cost as much as there are sites.
+    const isNamed = isTold(event) || (typeof of === 'string' && !isJoin);
+    const entry = { event, ms: happenedAt(log, event), ...(isNamed && { change: applyChange(fold, event) }) };
+    if (!isNamed) fold.apply(event);
     if (isTold(event)) keep(entry);
+    if (isJoin && event.type === 'peer.site_set') joins.add(event.entity, { ...entry, ms: inForce(event) });
     yield;
-    if (typeof of !== 'string' || setsRoutes(event) || !isChecked(log.check(event))) continue;
+    if (typeof of !== 'string' || isJoin || setsRoutes(event) || !isChecked(log.check(event))) continue;
     // The rules of one request take effect together.
     const next = isRule(event) ? eventAt(log, positions[at + 1] ?? log.head + 1) : undefined;
     if (next && isRule(next) && next.correlation_id === event.correlation_id) continue;
@@ -311,6 +332,7 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
       : [...routesOf.values()];
     yield* review(affected, of, { ...entry, ms: inForce(event) });
   }
+  yield* reviewJoins();
   // The outages of a service belong to its own life, not to that of its routes and networks.
   for (const { id: entity } of typeof of === 'string' ? [] : of)
     for (const pages of [withoutRepeats(log, log.pages({ entity, stream: 'local' })), dampedOf(log, entity)])

@@ -77,6 +77,7 @@ const MEMBERSHIP = [
   ...['peer.registered', 'peer.admitted', 'peer.left', 'peer.removed'],
   ...['peer.gateway_activated', ...CONNECTION_TYPES],
 ];
+const JOINING = ['peer.admitted', 'site.created', 'peer.site_set'];
 const SETTINGS = ['service.created', 'service.updated', 'service.fallbacks_set', 'service.standby_use_set'];
 /** Sets one of two states: the exit of TCP, or that of the tunnel. */
 const SWITCH = 'service.exit_changed';
@@ -165,20 +166,21 @@ function* seeds(
   return yield* sorting(found, (a, b) => a.position - b.position);
 }
 
-/** The ids of the services, and every exit that they ever named. */
+/** The ids of the services, every exit that they ever named, and the positions of their changes. */
 function* partiesOf(log: PeriodLog, services: readonly string[] | undefined, scope: { entity?: string }) {
-  const [entering, exits] = [new Set<string>(), new Set<string>()];
+  const [entering, exits, changes] = [new Set<string>(), new Set<string>(), new Set<number>()];
   const wanted = services && new Set(services);
   for (const page of servicePages(log, { ...scope, types: SETTINGS })) {
-    for (const { entity, data } of page) {
+    for (const { entity, data, position } of page) {
       if (wanted?.has(entity) === false) continue;
+      changes.add(position);
       if ('source_peer_id' in data && data.source_peer_id === log.origin) entering.add(entity);
       if ('target_peer_id' in data && data.target_peer_id) exits.add(data.target_peer_id);
       if ('fallback_peer_ids' in data) for (const exit of data.fallback_peer_ids) exits.add(exit);
     }
     yield;
   }
-  return { entering, exits };
+  return { entering, exits, changes };
 }
 
 const withoutTime = ({ since: _, ...lapse }: Fault): Lapse => lapse;
@@ -210,7 +212,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
   const { services, limit = Number.POSITIVE_INFINITY } = question;
   const scope = services?.length === 1 ? { entity: services[0] as string } : {};
   if (services?.length === 0) return NONE;
-  const { entering, exits } = yield* partiesOf(log, services, scope);
+  const { entering, exits, changes } = yield* partiesOf(log, services, scope);
   if (entering.size === 0) return NONE;
   const since = question.since && pointOf(log, question.since, 'first');
   const until = question.until && pointOf(log, question.until, 'last');
@@ -292,6 +294,14 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     next.stream === 'config' &&
     next.correlation_id === one.correlation_id &&
     timesOf(log, next).effect === timesOf(log, one).effect;
+  let lastJoin = '';
+  /** A join that arrives late may take the place of another member under the license. */
+  function isOtherJoin(step: Step): boolean {
+    if ('gap' in step || !JOINING.includes(step.type) || step.hlc < lastJoin) return false;
+    lastJoin = step.hlc;
+    if (step.type === 'peer.admitted' && step.data.readmits?.length) return false;
+    return step.entity !== log.origin && !exits.has(step.entity) && !changes.has(step.position);
+  }
 
   for (let step = yield* merge.next(); step !== undefined; step = yield* merge.next()) {
     const ms = 'gap' in step ? step.ms : timesOf(log, step).effect;
@@ -310,7 +320,7 @@ function* fold(log: PeriodLog, question: PeriodQuestion, reading: Reading): Work
     // The seeds leave out the gap that these end.
     if (type === 'agent.started' || (!('gap' in step) && gapEndedBy(log, step)))
       for (const id of open.keys()) close(id, ms);
-    if (step.position < (lastStart?.position ?? 0)) continue;
+    if ((isOtherJoin(step) && unjudged.length === 0) || step.position < (lastStart?.position ?? 0)) continue;
     unjudged.push({ type, entity });
     const next = 'gap' in step || step.stream !== 'config' ? undefined : yield* merge.peek();
     if (next && isOfOneRequest(step, next) && next.position <= (until?.position ?? log.head)) continue;

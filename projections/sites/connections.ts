@@ -44,8 +44,10 @@ export const INTERNET_DESTINATIONS = ['0.0.0.0/0', '::/0'] as Cidr[];
 
 const MAX_NAME_PART = 31;
 
-export const connectionName = (gateway = '', site = ''): string =>
-  [gateway, site].map((part) => [...part].slice(0, MAX_NAME_PART).join('')).join('-');
+const namePart = (name: string): string =>
+  name.length <= MAX_NAME_PART ? name : [...name].slice(0, MAX_NAME_PART).join('');
+
+export const connectionName = (gateway = '', site = ''): string => `${namePart(gateway)}-${namePart(site)}`;
 
 /** The second part of a connection's name. */
 export const farName = (one: Connection, sites: Pick<SitesView, 'nameOf'>): string | undefined =>

@@ -25,7 +25,7 @@ export function layoutAmong(stored: SiteLayout | undefined, exists: (id: SiteId)
 
 /** The hub, and then its standby. */
 export const hubsOf = (layout: SiteLayout | undefined): readonly SiteId[] =>
-  layout ? [layout.hub_id, layout.standby_hub_id ?? []].flat() : [];
+  layout?.standby_hub_id ? [layout.hub_id, layout.standby_hub_id] : layout ? [layout.hub_id] : [];
 
 export const isHub = (layout: SiteLayout | undefined, site: string | undefined): boolean =>
   hubsOf(layout).includes(site as SiteId);

@@ -114,7 +114,7 @@ function inferred(witnesses: Witnesses, outage: Outage) {
   const down = isDown(witnesses, outage) ? outage.members[0] : undefined;
   const silent = outage.losses.filter(({ isSilent }) => isSilent);
   const when = outage.losses[0] ?? outage;
-  return roster.plansAt(when).flatMap(({ id, entry, exits, on_failure }) => {
+  return roster.plansAt(outage.members, when).flatMap(({ id, entry, exits, on_failure }) => {
     if (answered(entry, when) || roster.hasLeft(entry, when)) return [];
     const lost = othersIn(silent, entry);
     const isLost = (exit: string) => lost.has(exit) || down === entry || down === exit;

@@ -116,19 +116,16 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       ),
       ({ name }) => name,
     );
-  /** The merge asks about one moment for each member in turn. */
-  let last:
-    | { readonly from: When['from']; readonly plans: readonly (Plan & { readonly id: string })[] }
-    | undefined;
   const holders = { peer: holdersIn(members), service: holdersIn(services) };
 
-  let byEnd: Map<string, { readonly service: Thing }[]> | undefined;
+  let byEnd: Map<string, { readonly service: Thing; readonly index: number }[]> | undefined;
   function servicesAt() {
     byEnd ??= Map.groupBy(
-      services.flatMap((service) =>
+      services.flatMap((service, index) =>
         [...new Set(service.plans.flatMap(({ entry, exits }) => [entry, ...exits]))].map((end) => ({
           end,
           service,
+          index,
         })),
       ),
       ({ end }) => end,
@@ -215,14 +212,13 @@ export function indexRoster({ members, services, sites = [] }: Roster) {
       const plan = planOf(id, when);
       return plan ? [plan.entry, ...plan.exits] : [];
     },
-    plansAt(when: When) {
-      if (last?.from === when.from) return last.plans;
-      const plans = services.flatMap((one) => {
+    /** The plans of the services that have ever had one of these members as an end, in the roster's order. */
+    plansAt(ends: readonly string[], when: When) {
+      const own = ends.flatMap((id) => servicesAt().get(id) ?? []).sort((a, b) => a.index - b.index);
+      return [...new Set(own.map(({ service }) => service))].flatMap((one) => {
         const plan = holds(one, when) && planOf(one.id, when);
         return plan ? { id: one.id, ...plan } : [];
       });
-      last = { from: when.from, plans };
-      return plans;
     },
     partnersOf,
     membersAt: (when: When): readonly string[] => members.flatMap((one) => (holds(one, when) ? one.id : [])),

@@ -32,7 +32,8 @@ export async function askMember<Answer extends object>(
   reading?: Reading,
 ): Promise<Answer | string> {
   const { nameOf } = past.directory;
-  if (id === past.log.origin) return ask({ ...past, nameOf });
+  if (id === past.log.origin)
+    return ask({ ...past, nameOf, history: { ...past.history, stored: changesIn(past.log).stored } });
   try {
     const log = (await past.logOf?.(id as PeerId, range, reading)) ?? 'this host has no copy of its record';
     if (typeof log === 'string') return log;

@@ -178,6 +178,29 @@ t.test('the history knows a connection from its first to its last moment', async
   );
 });
 
+t.test('in the history of a network, each later site gains its access by its own join', async (t) => {
+  const { log, views, clock, branch, change } = createOffices(t);
+  const minute = () => new Date(clock.now()).toISOString().slice(0, 16);
+  const expected = [];
+  for (const [at, name] of ['paris', 'rome', 'oslo', 'bern', 'riga'].entries()) {
+    clock.advance(60_000);
+    branch(name, `10.${at + 1}.0.0/24`);
+    expected.push([at === 0 ? 'first-paris' : `${name}-hq`, minute(), undefined]);
+  }
+  clock.advance(60_000);
+  change({ kind: 'delete_site', id: 'oslo' });
+  expected[2][2] = minute();
+  const { access } = atOnce(lifeOf(log, createDirectory(log, views).nameOf, { of: PARIS, limit: 10 }));
+  t.strictSame(
+    access.map(({ service, opened, closed }) => [
+      service,
+      opened.time.slice(0, 16),
+      closed?.time.slice(0, 16),
+    ]),
+    expected,
+  );
+});
+
 function storedSites(t, narrowing = {}) {
   const cluster = createStoredSites(t);
   cluster.store('paris', 'hq', narrowing);
