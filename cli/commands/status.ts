@@ -4,7 +4,7 @@ import type { Run } from '../command.ts';
 import { orRefusal, Refusal, usageFailure } from '../failure.ts';
 import { readBound } from '../parse/filters.ts';
 import { memberAnswers, ownAnswers } from '../status/each-member.ts';
-import { layOut } from '../status/screen.ts';
+import { layOut, type Section } from '../status/screen.ts';
 import {
   changeSection,
   commandSection,
@@ -40,7 +40,6 @@ export const status: Run = async (context, input) => {
   const { output, clock } = context;
   const isText = output.format === 'table';
   const state = await client.get('/v1/status', { query: { details: details || all || !isText } });
-  const activity = await orRefusal(client.get('/v1/activity', { query: { since } }));
   const { story, sites } = state;
 
   const now = clock.now();
@@ -48,10 +47,19 @@ export const status: Run = async (context, input) => {
   /** The peers and the services that make up the sites appear only on request. */
   const isBySite = sites !== undefined && !details;
   const view = { state, details, now };
-  const commands =
-    isBySite && isText && !(activity instanceof Refusal)
-      ? await commandSection(client, activity, now, isWhole)
-      : undefined;
+  const readActivity = () => orRefusal(client.get('/v1/activity', { query: { since } }));
+  async function recentSections(): Promise<readonly Section[]> {
+    const commands = isBySite ? await commandSection(client, since, now, isWhole) : undefined;
+    // The state has the repairs of the last hour.
+    if (commands && since === undefined) return [commands, driftSection(view, commands.since)];
+    const activity = await readActivity();
+    if (activity instanceof Refusal) return [refused('Changes and drift', activity.message)];
+    return [
+      commands ?? changeSection(activity, now, isWhole),
+      driftSection(view, activity.since, since === undefined ? undefined : activity),
+    ];
+  }
+  const recent = isText ? await recentSections() : [];
   function screen(): string {
     const host = state.members.find(({ is_local }) => is_local);
     const head = `${host ? `${host.name} (${host.address})` : state.peer_id}, ${state.version}, license ${state.license_state}, ${utcText(now)}`;
@@ -78,16 +86,11 @@ export const status: Run = async (context, input) => {
         : []),
       ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
       ...hostSections(view, all, !isBySite || all),
-      ...(activity instanceof Refusal
-        ? [refused('Changes and drift', activity.message)]
-        : [
-            commands ?? changeSection(activity, now, isWhole),
-            driftSection(view, activity, since !== undefined),
-          ]),
+      ...recent,
     ];
     return layOut(top.join('\n'), sections, context, details);
   }
-  const own = isText ? {} : await ownAnswers(client, state, activity);
+  const own = isText ? {} : await ownAnswers(client, state, await readActivity());
   await output.either(
     { ...own, story, ...(sites && { sites }), ...(all && { members: memberAnswers(state) }) },
     screen,

@@ -152,15 +152,16 @@ export function changeSection(activity: Activity, now: number, isWhole: boolean)
 /** One command to a site writes the events of several services, so its changes are told as in `history`. */
 export async function commandSection(
   client: Client,
-  { since }: Activity,
+  asked: string | undefined,
   now: number,
   isWhole: boolean,
-): Promise<Section | undefined> {
-  const query = { since, limit: isWhole ? undefined : MAX_CHANGES };
+): Promise<(Section & { readonly since: string }) | undefined> {
+  const query = { since: asked ?? '1h', limit: isWhole ? undefined : MAX_CHANGES };
   const outline = await orRefusal(client.get('/v1/history/outline', { query }));
   if (outline instanceof Refusal) return undefined;
-  const { changes, has_older_changes } = outline;
+  const { since, changes, has_older_changes } = outline;
   return {
+    since,
     title: `Changes since ${shortTime(since, now)} UTC`,
     entries: changes
       .toReversed()
@@ -175,7 +176,8 @@ export async function commandSection(
 }
 
 /** The members report the repairs of their last hour. For another period, only the queried host counts. */
-export function driftSection({ state, now }: View, own: Activity, hasPeriod: boolean): Section {
+export function driftSection({ state, now }: View, since: string, own?: Activity): Section {
+  const hasPeriod = own !== undefined;
   const repairs = hasPeriod ? own.repaired.map((one) => ({ ...one, host: '' })) : state.repairs;
   const count = hasPeriod ? own.repaired_count : state.repair_count;
   // A site that gave no report is among the problems.
@@ -191,7 +193,7 @@ export function driftSection({ state, now }: View, own: Activity, hasPeriod: boo
     ...(unread.length > 0 ? [`on ${listText(unread)}: unknown`] : []),
   ];
   return {
-    title: `Drift repaired${hasPeriod && state.members.length > 1 ? ' on this host' : ''} since ${shortTime(own.since, now)} UTC`,
+    title: `Drift repaired${hasPeriod && state.members.length > 1 ? ' on this host' : ''} since ${shortTime(since, now)} UTC`,
     entries,
     count: count + Number(unread.length > 0),
     more: state.members.length > 1 ? 'drift --all' : 'drift',

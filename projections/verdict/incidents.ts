@@ -123,16 +123,21 @@ function itemOfCondition(condition: Account['conditions'][number], roster: Roste
 
 function itemsOf({ conditions, periods }: Account, roster: RosterIndex): readonly Item[] {
   const items = periods.map((period) => itemOfPeriod(period, roster));
-  const places = indexSpans(items.keys(), (at) => items[at] as Item);
+  const places = new Map(
+    [...Map.groupBy(items.keys(), (at) => items[at]?.subject)].map(([subject, own]) => [
+      subject,
+      indexSpans(own, (at) => items[at] as Item),
+    ]),
+  );
   for (const condition of conditions.map((one) => itemOfCondition(one, roster))) {
     const { subject, severity, problem } = condition;
     const repeats = (one: Item) =>
-      one.subject === subject &&
-      one.period &&
-      !one.hub &&
-      problem.repeats?.includes(one.period.cause) &&
-      distance(one, condition) === 0;
-    const at = places.near(condition).find((place) => repeats(items[place] as Item)) ?? -1;
+      one.period && !one.hub && problem.repeats?.includes(one.period.cause) && distance(one, condition) === 0;
+    const at =
+      places
+        .get(subject)
+        ?.near(condition)
+        .find((place) => repeats(items[place] as Item)) ?? -1;
     const same = items[at];
     const { counted, detail, label } = same?.period ?? {};
     const headline = counted && { text: `${label}${HEADLINES[counted.outcome]}: ${detail}` };

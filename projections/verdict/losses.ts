@@ -52,10 +52,13 @@ export function lostPeers({ root }: Report, roster: RosterIndex): readonly strin
   return problem.loses ? peers[problem.loses] : [];
 }
 
-export const othersIn = (losses: readonly Loss[], member: string): ReadonlySet<string> =>
-  new Set(
-    losses.flatMap(({ host, peers }) => (host === member ? peers : peers.includes(member) ? host : [])),
-  );
+export function othersIn(losses: readonly Loss[], member: string): ReadonlySet<string> {
+  const others = new Set<string>();
+  for (const { host, peers } of losses)
+    if (host === member) for (const peer of peers) others.add(peer);
+    else if (peers.includes(member)) others.add(host);
+  return others;
+}
 
 export type Witnesses = ReturnType<typeof witnessesOf>;
 
@@ -115,7 +118,7 @@ const isOfDownPeer = ({ downtimeIndex }: Witnesses, loss: Loss): boolean =>
     );
 
 /** A member that reached a partner in the middle of a loss was not isolated. */
-export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Loss[] {
+function findAround({ lossIndex }: Witnesses, loss: Loss): readonly Loss[] {
   const onset = { from: loss.from, until: loss.from ?? loss.until };
   const middle = (startOf(loss.report.root) + endOf(loss)) / 2;
   const holdsThen = (one: Loss) => startOf(one) <= middle && middle <= endOf(one);
@@ -144,6 +147,26 @@ export function lossesAround({ lossIndex }: Witnesses, loss: Loss): readonly Los
     .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
 }
 
+const lastAround = new WeakMap<
+  Witnesses,
+  Record<'around' | 'together', readonly Loss[]> & { times: string }
+>();
+
+/**
+ * The losses at the time of this one, and those of them that may have the same cause. They depend only on its times, which a hub
+ * shares between all the sites that it loses at once.
+ */
+export function lossesAround(witnesses: Witnesses, loss: Loss) {
+  const times = [loss.from, loss.until, loss.beganBy, loss.report.root.from].join();
+  const known = lastAround.get(witnesses);
+  if (known?.times === times) return known;
+  const around = findAround(witnesses, loss);
+  const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(witnesses, one));
+  const found = { times, around, together };
+  lastAround.set(witnesses, found);
+  return found;
+}
+
 /** The member has lost every partner about which anything is known. Without services, all members are its partners. */
 export function isIsolated(
   { roster, answered }: Witnesses,
@@ -162,8 +185,7 @@ export function isIsolated(
 /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */
 export function blame(witnesses: Witnesses, loss: Loss): readonly string[] {
   const { answered, isGone } = witnesses;
-  const around = lossesAround(witnesses, loss);
-  const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(witnesses, one));
+  const { around, together } = lossesAround(witnesses, loss);
   const scoreOf = (member: string): number =>
     isGone(member, loss) || (answered(member, loss) && isIsolated(witnesses, member, loss, around))
       ? othersIn(together, member).size + (isGone(member, loss) ? 0.5 : 0)

@@ -56,7 +56,7 @@ function isDown(
   if (other !== undefined || first === undefined || !witnesses.isGone(member, first)) return false;
   return (
     othersIn(own, member).size > 1 ||
-    !isIsolated(witnesses, first.host, first, lossesAround(witnesses, first))
+    !isIsolated(witnesses, first.host, first, lossesAround(witnesses, first).around)
   );
 }
 
