@@ -27,7 +27,7 @@ import { Sites } from './folds/sites.ts';
 import type { Stamp } from './folds/stamp.ts';
 import { VIEW_NAMES, type ViewName } from './projection-names.ts';
 import { NO_CONNECTIONS } from './sites/connections.ts';
-import { sitesView } from './sites/view.ts';
+import { sitesView, sitesWith } from './sites/view.ts';
 import { withConnections } from './sites/with-connections.ts';
 import { linesOf, type StampDump, StampReader, StampWriter } from './snapshots/snapshot-codec.ts';
 import type { Connections, PeerView, RolesView, SitesView, StoredServices, Views } from './views.ts';
@@ -164,9 +164,8 @@ export class Fold implements Views {
   /** Every event about a site renews the list of peers too. */
   readonly #sitesOf = memoLast((peers: readonly PeerView[]) =>
     sitesView(
-      this.siteRecords.records(),
+      sitesWith(this.siteRecords.records(), peers),
       { layout: this.siteRecords.layout(), hasTable: this.siteRecords.hasTable },
-      peers,
       this.siteRecords.blocked(),
       {
         nameOf: (id) => this.siteRecords.history(id)?.registers.values.name,

@@ -194,6 +194,8 @@ export interface SitesView {
   /** Sorted. */
   readonly blocked: readonly BlockedNetwork[];
   get(id: string | undefined): SiteView | undefined;
+  /** Also by another Unicode form of its name. */
+  named(name: string): SiteView | undefined;
   /** Also of a deleted site. */
   nameOf(id: string): string | undefined;
   /** Whether the peer has ever been a gateway. */

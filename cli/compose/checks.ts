@@ -1,8 +1,9 @@
 /** The checks that the peers, sites and services of a file share. */
-import { MOST_IN_REACH } from '../../events/catalogue/role.ts';
-import { checkNetwork } from '../../src/vocabulary/net/cidr.ts';
+import { emptyViews, NO_HOST, planContext, withJoining } from '../../src/commands/plan.ts';
+import { transactionOn } from '../../src/commands/staged-views.ts';
+import { ArcticError } from '../../src/vocabulary/errors.ts';
 import type { Range } from './diagnostic.ts';
-import type { Placed } from './reader.ts';
+import type { PeerSpec } from './spec.ts';
 
 /** Collects faults; answers undefined, so that a check can refuse and end in one line. A costly message is a function. */
 export type Refuse = (at: Range, message: string | (() => string)) => undefined;
@@ -21,18 +22,37 @@ export function refuseTwice(
   else refuse(at, message(first));
 }
 
-/** In canonical form, sorted. */
-export function checkNetworks(
-  { value, at }: Placed<readonly string[]>,
-  what: string,
+/** The places of an entry's values, by the fields of a refusal. */
+type Places = (field: string) => Range | undefined;
+
+/** A remedy with flags does not apply in a file. */
+const withoutCommands = (message: string): string =>
+  message
+    .split(/(?<=\.) (?=[A-Z])/)
+    .filter((one, index) => index === 0 || !/ --|arctic /.test(one))
+    .join(' ');
+
+/** Runs a decision of the agent, and gives its refusal a place in the file. */
+export function attempt<Result>(
+  at: Range,
   refuse: Refuse,
-): readonly string[] {
-  if (value.length > MOST_IN_REACH) refuse(at, `${what} has at most ${MOST_IN_REACH} networks`);
-  const networks = value.flatMap((text) => {
-    const checked = checkNetwork(text);
-    if ('cidr' in checked) return checked.cidr;
-    refuse(at, checked.fault);
-    return [];
-  });
-  return [...new Set(networks)].sort();
+  decide: () => Result,
+  places?: Places,
+): Result | undefined {
+  try {
+    return decide();
+  } catch (error) {
+    if (!(error instanceof ArcticError)) throw error;
+    const field = error.details[0]?.pointer.split('/')[1] ?? '';
+    return refuse(places?.(field) ?? at, withoutCommands(error.message));
+  }
 }
+
+/** A cluster that has only the file's peers, with their names for IDs. The checks add its sites and services. */
+export function trialCluster(peers: readonly PeerSpec[]) {
+  const joining = peers.map(({ name, role }) => ({ id: name, name, ...(role === 'limited' && { role }) }));
+  const transaction = transactionOn(withJoining(emptyViews(), joining));
+  return { ...transaction, context: planContext(transaction.views, NO_HOST) };
+}
+
+export type Trial = ReturnType<typeof trialCluster>;

@@ -1,4 +1,4 @@
-import type { BlockedNetwork, SiteLayout } from '../../projections/views.ts';
+import type { SiteLayout } from '../../projections/views.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
 import { PEER_SETTINGS, type PeerField } from '../../src/vocabulary/peer-settings.ts';
 import { mapPeers, type SettingField } from '../../src/vocabulary/service-settings.ts';
@@ -19,8 +19,6 @@ export interface ClusterState {
   readonly sites?: readonly SiteState[];
   /** Absent if there are none. */
   readonly access?: readonly RuleState[];
-  /** Absent without sites. */
-  readonly blocked?: readonly BlockedNetwork[];
   readonly services: readonly ServiceState[];
 }
 
@@ -78,7 +76,6 @@ export interface ServiceState extends ServiceSettings {
 
 export interface RouteState extends RouteSpec {
   readonly id: number;
-  readonly created_at?: string;
 }
 
 export const EMPTY_STATE: ClusterState = { members: [], services: [] };
@@ -139,10 +136,6 @@ export function readState(
   return {
     members,
     ...(sites?.length && { sites }),
-    ...(sites?.length &&
-      listed && {
-        blocked: listed.blocked_networks as readonly object[] as BlockedNetwork[],
-      }),
     services: services.map(({ connects, ...row }) => {
       const service = readService(row, names);
       if (connects === undefined) return service;
@@ -161,8 +154,7 @@ export function readState(
 export type ServiceRow = Pick<Service, 'id' | 'connects' | SettingField> & {
   /** Only in a projection. */
   readonly site_link?: string;
-  readonly routes: readonly (Pick<Route, Exclude<keyof RouteState, 'created_at'>> &
-    Pick<RouteState, 'created_at'>)[];
+  readonly routes: readonly Pick<Route, keyof RouteState>[];
 };
 
 export function readService(row: ServiceRow, names: ReadonlyMap<string, string>): ServiceState {
@@ -173,7 +165,6 @@ export function readService(row: ServiceRow, names: ReadonlyMap<string, string>)
     ...settingsFrom(({ setting }) => mapPeers(setting, row[setting.field], (id) => names.get(id) ?? id)),
     routes: row.routes.map((route) => ({
       id: route.id,
-      ...(route.created_at && { created_at: route.created_at }),
       ...routeSpecOf({
         ...route,
         source_cidr: cidrOf(route, 'source_cidr'),

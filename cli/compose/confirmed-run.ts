@@ -17,8 +17,9 @@ export function showPlan({ output, terminal, clock }: Context, plan: Plan): void
   else if (terminal.canAsk) terminal.note(renderPlan(plan, output.style, clock.now()));
 }
 
-/** A script gets a note if traffic loses its encryption. It is no warning, so --strict allows it. */
-export async function agree(context: Context, { changes, effect }: Plan): Promise<void> {
+/** A script gets a note if traffic loses its encryption. It is no warning, so --strict allows it. @throws the plan's refusal */
+export async function agree(context: Context, { changes, effect, refusal }: Plan): Promise<void> {
+  if (refusal) throw refusal;
   const { terminal, clock } = context;
   const question = changes.length === 1 ? 'Make this change?' : `Make these ${changes.length} changes?`;
   await context.confirm([(effect && exposureText(effect)) ?? [], question].flat().join(' '));
@@ -52,13 +53,13 @@ export async function runConfirmed(
         throw new Error(`the cluster changed after each of ${MOST_PLANS} plans; try again later`);
       plan = await withAuthors(
         deps.client,
-        await withEffect(deps.client, outcome.newPlan.state, outcome.newPlan.plan),
+        await withEffect(deps.client, outcome.newPlan.state, outcome.newPlan.plan, clock.now()),
       );
       terminal.note('The cluster changed after the plan was shown. This is the new plan:');
       showPlan(context, plan);
       if (plan.changes.length > 0)
         await agree(context, plan).catch(() => {
-          throw new Error('the new plan was not confirmed');
+          throw plan.refusal ?? new Error('the new plan was not confirmed');
         });
       outcome = await attempt(plan);
       steps = [...steps, ...outcome.steps];

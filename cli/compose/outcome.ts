@@ -96,6 +96,16 @@ const followingText = ({ following = [] }: RunOutcome): string =>
     ? ''
     : `These peers are unreachable, and will apply the changes when they return: ${printable(following.join(', '))}.\n`;
 
+/** The agent words its refusal for a single command, which has flags and no earlier steps. The result has no full stop. */
+export const inFileWords = (message: string): string =>
+  message
+    .replace(' Nothing was changed.', '')
+    .replace(
+      /set the networks with --covers (.+)\.$/,
+      "list both in the file, and give a site the key 'covers: [$1]'",
+    )
+    .replace(/\.$/, '');
+
 /**
  * What became of a run, for people and machines. @returns the exit code
  * @throws Failure: the fault itself where nothing was changed, else partial failure with an account
@@ -114,14 +124,7 @@ export async function reportRun(context: Context, report: Report): Promise<numbe
     );
   if (complete) return EXIT.success;
   const { failure } = outcome;
-  // The agent words its refusal for a single command, which has flags and no earlier steps.
-  const reason = failure?.message
-    .replace(' Nothing was changed.', '')
-    .replace(
-      /set the networks with --covers (.+)\.$/,
-      "list both in the file, and give a site the key 'covers: [$1]'",
-    )
-    .replace(/\.$/, '');
+  const reason = failure && inFileWords(failure.message);
   if (failure !== undefined && done === 0) throw new Failure(failure.exit, `${reason}. Nothing was changed.`);
   if (failure !== undefined) {
     const open = outcome.steps.filter(({ state }) => state === 'not tried').map(({ step }) => step);

@@ -1,17 +1,15 @@
 import type { Clock } from '../../src/vocabulary/clock.ts';
-import { EXIT } from '../../src/vocabulary/errors.ts';
 import { ADDED_PEER_SETTINGS } from '../../src/vocabulary/peer-settings.ts';
-import { mapPeers } from '../../src/vocabulary/service-settings.ts';
-import { changedIn, settingsIn } from '../../src/vocabulary/setting.ts';
-import { ADDED_SITE_SETTINGS } from '../../src/vocabulary/site-settings.ts';
+import { changedIn } from '../../src/vocabulary/setting.ts';
 import type { Client } from '../client/client.ts';
 import { Failure, Refusal } from '../failure.ts';
 import { type Row, show } from '../fields.ts';
+import { changesBody, requirePeerId } from './changes-body.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { Contacts } from './contact.ts';
 import type { Lease } from './lease.ts';
 import { patiently } from './patience.ts';
-import { type PeerSpec, routeSpecOf, SERVICE_FIELDS, type ServiceSettings } from './spec.ts';
+import type { PeerSpec } from './spec.ts';
 import type { ChangeStep, Step } from './steps.ts';
 
 /** Carries out steps through one agent. */
@@ -56,7 +54,6 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
   const { runId, state, covers } = options;
   const { client, lease, contacts, clock } = deps;
   const peerIds = new Map(state.members.map(({ id, name }) => [name, id]));
-  const serviceIds = new Map(state.services.map(({ id, name }) => [name, id]));
   let sent = 0;
 
   const send = async <Method extends 'POST' | 'PUT', Path extends string>(
@@ -72,25 +69,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     });
   };
 
-  const peerId = (name: string): string => {
-    const id = peerIds.get(name);
-    if (id === undefined) throw new Failure(EXIT.general, `peer '${name}' is not in the cluster.`);
-    return id;
-  };
-  const serviceId = (name: string): string => {
-    const id = serviceIds.get(name);
-    if (id === undefined) throw new Failure(EXIT.general, `service '${name}' is not in the cluster.`);
-    return id;
-  };
-
-  /** Settings as the API names them; peers by id. */
-  const serviceBody = (settings: Partial<ServiceSettings>): Row =>
-    Object.fromEntries(
-      SERVICE_FIELDS.flatMap(({ field, setting }) => {
-        const value = settings[field];
-        return value === undefined ? [] : [[setting.field, mapPeers(setting, value, peerId)] as const];
-      }),
-    );
+  const peerId = (name: string): string => requirePeerId(peerIds, name);
 
   async function bootstrap(peer: PeerSpec): Promise<void> {
     const base = options.bases.get(peer.name) ?? `http://${peer.address}`;
@@ -131,59 +110,6 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
     if (Object.keys(settings).length > 0) await send('PUT', `/v1/peers/${peerId(peer.name)}`, settings);
   }
 
-  /** A step as `POST /v1/changes` takes it. */
-  function changeOf(step: ChangeStep): Row {
-    switch (step.kind) {
-      case 'update peer':
-        return { kind: 'update_peer', id: step.id, ...step.body };
-      case 'write site': {
-        const { name, gateways, networks, shared_address } = step.site;
-        const settings = {
-          name,
-          gateway_ids: gateways.map(peerId),
-          networks,
-          shared_address,
-          ...settingsIn(ADDED_SITE_SETTINGS, step.site),
-        };
-        return { kind: step.id === undefined ? 'create_site' : 'update_site', id: step.id, ...settings };
-      }
-      case 'delete site':
-        return { kind: 'delete_site', id: step.id };
-      case 'connect sites':
-        return { ...step, kind: 'connect_sites' };
-      case 'add rule':
-        return { kind: 'add_access_rule', ...step.rule };
-      case 'delete rule':
-        return { kind: 'delete_access_rule', id: step.key };
-      case 'delete service':
-        return { kind: 'delete_service', id: step.id };
-      case 'update service':
-        return { kind: 'update_service', id: step.id, ...serviceBody(step.changes) };
-      case 'create service':
-        return {
-          kind: 'create_service',
-          ...serviceBody(step.service),
-          ...(step.service.isConnection && { connects_sites: true }),
-          ...(step.routes.length === 0 ? {} : { routes: step.routes.map(routeSpecOf) }),
-        };
-      case 'add routes': {
-        const id = step.id ?? serviceId(step.service);
-        return { kind: 'add_routes', service_id: id, routes: step.routes.map(routeSpecOf) };
-      }
-      case 'update route':
-        return {
-          kind: 'update_route',
-          service_id: step.id,
-          id: step.route,
-          priority: step.priority,
-          ...step.choice,
-          ...step.settings,
-        };
-      case 'delete route':
-        return { kind: 'delete_route', service_id: step.id, id: step.route };
-    }
-  }
-
   return {
     async perform(step) {
       switch (step.kind) {
@@ -197,15 +123,7 @@ export function createPerformer(options: PerformerOptions, deps: PerformerDeps):
       }
     },
     async performTogether(steps) {
-      // Sites and services call a peer by its new name.
-      for (const step of steps) if (step.kind === 'update peer') peerIds.set(step.peer, step.id);
-      const answer = await send('POST', '/v1/changes', {
-        changes: steps.map(changeOf),
-        covers,
-        keep_services: true,
-      });
-      const made = answer['services'];
-      for (const row of made) serviceIds.set(show(row, 'name'), show(row, 'id'));
+      await send('POST', '/v1/changes', changesBody(steps, peerIds, covers));
     },
   };
 }

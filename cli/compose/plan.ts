@@ -1,6 +1,7 @@
 import type { Effect } from '../../src/vocabulary/effect.ts';
 import type { PeerField } from '../../src/vocabulary/peer-settings.ts';
-import type { AccessChange, AccessRequest, PlannedRule } from './access/plan.ts';
+import type { Failure } from '../failure.ts';
+import type { AccessChange, AccessRequest } from './access/plan.ts';
 import type { ClusterState, MemberState, RouteState, ServiceState, SiteState } from './cluster-state.ts';
 import type { SiteChange, SitePlan, WantedSite } from './sites/plan.ts';
 import type { PeerSpec, RouteSpec, ServiceField, ServiceSpec } from './spec.ts';
@@ -83,15 +84,13 @@ export interface Undone {
 export interface Plan {
   readonly undoes?: ReadonlyMap<Change, readonly Undone[]>;
   readonly effect?: Effect;
+  /** Why the agent would refuse the plan. */
+  readonly refusal?: Failure;
   /** Absent if the cluster neither has nor gets a site. */
   readonly sites?: SitePlan;
-  /** The access rules after the plan. Absent if there are none. */
-  readonly access?: readonly PlannedRule[];
   /** The peers and sites whose networks may be overlapped. */
   readonly covers?: readonly string[];
   readonly changes: readonly Change[];
-  /** The changes of the connections between sites, most of which the agent derives. */
-  readonly implied?: readonly Change[];
   /** What a person should know before saying yes; errors with --strict. */
   readonly warnings: readonly string[];
 }

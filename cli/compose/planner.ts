@@ -81,7 +81,6 @@ export function planChanges(request: PlanRequest): Plan {
   const access = planAccess(request.access, state.access ?? [], sites);
   return {
     ...(present.length + sites.after.length > 0 && { sites }),
-    ...(access.after.length > 0 && { access: access.after }),
     changes: [
       ...peerChanges,
       ...sites.changes,
@@ -91,7 +90,6 @@ export function planChanges(request: PlanRequest): Plan {
         (service): Change => ({ kind: 'service', action: 'remove', name: service.name, service }),
       ),
     ],
-    ...(connections.implied.length > 0 && { implied: connections.implied }),
     warnings: [
       ...connections.warnings,
       ...mergeWarnings(peerChanges, request),

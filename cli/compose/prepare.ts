@@ -112,7 +112,12 @@ export async function prepare(
     const reduced = ignore && missing.size > 0 ? without(spec, missing) : spec;
     const replan = (now: ClusterState, approved?: Plan) =>
       planOf(reduced, now, known, input.flag('prune'), written, context.clock.now(), approved);
-    const plan = await withEffect(client, state, reduced === spec ? whole : replan(state));
+    const plan = await withEffect(
+      client,
+      state,
+      reduced === spec ? whole : replan(state),
+      context.clock.now(),
+    );
     if (coordinator.kind === 'member')
       await noteLocalNetworks(context, coordinator.client, plan, state.members);
     noteDirectIpv6(context, plan, spec.services);

@@ -148,7 +148,7 @@ export const rollback: Run = async (context, input) => {
     effective || isPosition(moment.until)
       ? { after: past.position }
       : { since: isoTime(Date.parse(moment.until) + 1) };
-  const planned = await withEffect(client, state, planFor(state));
+  const planned = await withEffect(client, state, planFor(state), context.clock.now());
   const plan = await withAuthors(log, planned, { after, rows: [...past.services, ...past.routes] });
   const what =
     moment.group === undefined

@@ -14,7 +14,7 @@ import { createPerformer, type Performer, stepAtFault } from './perform.ts';
 import type { Plan } from './plan.ts';
 import { isSamePlan } from './plan-text.ts';
 import { peersOf, type ServiceSettings } from './spec.ts';
-import { type ChangeStep, describeStep, type Step, stepsOf, transactionsOf } from './steps.ts';
+import { describeStep, isChange, type Step, stepsOf, transactionsOf } from './steps.ts';
 
 /** What became of each step of a run. */
 export interface StepOutcome {
@@ -76,9 +76,6 @@ export const readOutline = async (client: Client): Promise<ClusterState> =>
     await client.list('/v1/peers', 'peers'),
     (await briefServices(client)).map((service) => ({ ...service, routes: [] })),
   );
-
-const isChange = (step: Step): step is ChangeStep =>
-  step.kind !== 'bootstrap' && step.kind !== 'join' && step.kind !== 'close api';
 
 /** What is done in one go: arrivals and the closing of APIs one by one, changes in transactions. */
 const partsOf = (steps: readonly Step[]): readonly (readonly Step[])[] =>

@@ -71,6 +71,9 @@ const bytesOf = (route: RouteSpec): number => PLAIN_BYTES + choiceBytes(choiceOf
 /** Steps that one transaction can make together, in their order. */
 export type ChangeStep = Exclude<Step, { readonly kind: 'bootstrap' | 'join' | 'close api' }>;
 
+export const isChange = (step: Step): step is ChangeStep =>
+  step.kind !== 'bootstrap' && step.kind !== 'join' && step.kind !== 'close api';
+
 /** What goes into one request (bytes of JSON) and into one transaction of the log (events), with some room left. */
 const MOST_BYTES = 900_000;
 const MOST_EVENTS = 9_000;

@@ -69,11 +69,11 @@ export function entriesOf(client: Client) {
     usage,
 
     /** Works the effect out again if it lacked networks that their hosts tell. */
-    async withNetworks<Found extends { readonly effect: Effect }>(
+    async withNetworks<Found extends { readonly effect?: Effect }>(
       workOut: (networks: Networks) => Found | Promise<Found>,
     ): Promise<Found> {
       const first = await workOut(new Map());
-      const hosts = first.effect.unknown_networks.slice(0, MAX_ASKED);
+      const hosts = first.effect?.unknown_networks.slice(0, MAX_ASKED) ?? [];
       const replies = await ask(hosts, (far) => far.get('/v1/networks'));
       const networks = replies.flatMap(({ peer_id, answer }) =>
         answer ? [[peer_id, answer.networks] as const] : [],

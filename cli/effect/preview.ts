@@ -24,7 +24,7 @@ export interface Change extends Pick<CallOptions, 'query' | 'body' | 'headers'> 
 const AHEAD_MS = 10_000;
 
 /** The networks of as many hosts as fit. */
-function parameterOf(networks: Networks): string | undefined {
+export function parameterOf(networks: Networks): string | undefined {
   const hosts = [...networks];
   while (networksText(new Map(hosts)).length > MAX_NETWORKS_LENGTH) hosts.pop();
   return networksText(new Map(hosts)) || undefined;

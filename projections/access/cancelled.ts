@@ -1,6 +1,7 @@
 /** Finds the `deny` rules that change nothing, because other rules match all their traffic. Pure. */
 
 import type { Work } from '../../src/scheduling/slices.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { memoLast } from '../desired/memo.ts';
 import { outside, regionOf } from '../effect/region.ts';
 import type { AccessRuleView, SitesView, Views } from '../views.ts';
@@ -86,10 +87,17 @@ export function overlapsOf(views: Pick<Views, 'accessRules' | 'sites'>, deny: Ac
   };
 }
 
+/** Sources and destinations are compared apart, because 5,000 sites have 25 million pairs. */
 function* overlapping(policy: AccessPolicy, deny: PolicyRule): Work<ReadonlySet<string>> {
+  const clients = networkIndex(deny.sources);
+  const families = new Map<PolicyRule, readonly string[]>();
+  const sharedFamilies: SourcesOf = (rule) =>
+    families.getOrInsertComputed(rule, () => [
+      ...new Set(bitsOfAll(rule.sources.filter(clients.overlaps)).map((bits) => bits.charAt(0))),
+    ]);
   const keys = new Set<string>();
-  for (const box of targetsOf(deny).flatMap((target) => withSources(target, sourcesOf)))
-    for (const { rule } of yield* ruleBoxes(policy, box, sourcesOf)) keys.add(rule.key);
+  for (const target of targetsOf(deny))
+    for (const { rule } of yield* ruleBoxes(policy, target, sharedFamilies)) keys.add(rule.key);
   return keys;
 }
 

@@ -1,5 +1,6 @@
 /** Shows the networks that a gateway blocks as the routes of a service without an exit. Pure. */
 
+import { mapping, type Work } from '../../src/scheduling/slices.ts';
 import type { Hlc, RouteKey } from '../../src/vocabulary/brand.ts';
 import type { Named } from '../../src/vocabulary/effect.ts';
 import { widerNetworks } from '../../src/vocabulary/net/cidr.ts';
@@ -12,10 +13,7 @@ import { MAX_ROUTES, sortedBy } from '../desired/guarded-routes.ts';
 import { isPrivate } from '../desired/site-networks.ts';
 import { blockedFor } from '../sites/blocked.ts';
 import type { PeerView, SitesView, Views } from '../views.ts';
-import { type RoutedService, type Routing, routingOf } from './routing.ts';
-
-type Peer = Pick<PeerView, 'id' | 'name' | 'membership' | 'site_id'> &
-  Partial<Pick<PeerView, 'agent_version'>>;
+import { findingRouting, type RoutedService, type Routing } from './routing.ts';
 
 /** The block stands for the default route, so a route to one of these or to a wider network outranks it. */
 const wholeDestinations = (services: Routing) =>
@@ -107,15 +105,11 @@ export function stillProtected(before: Routing, after: Routing): Routing {
   return [...after, ...blocking];
 }
 
-export function withBlocked(
-  routing: Routing,
-  sites: SitesView | undefined,
-  peers: () => readonly Peer[],
-): Routing {
-  if (!sites?.blocked.length) return routing;
+function* withBlocked(routing: Routing, sites: SitesView, peers: readonly PeerView[]): Work<Routing> {
+  if (sites.blocked.length === 0) return routing;
   const byEntry = Map.groupBy(routing, ({ entry }) => entry.id);
   const around = new Map(sites.blocked.map(({ cidr }) => [cidr, [cidr, ...widerNetworks(cidr)]]));
-  const blocking = peers().flatMap((peer): Routing => {
+  const blocking = yield* mapping(peers, (peer): Routing => {
     const { id, name, agent_version } = peer;
     // In a past state, a host may have run a release without the block.
     if (agent_version !== undefined && isOlder(agent_version, '1.11.0')) return [];
@@ -134,11 +128,17 @@ export function withBlocked(
       ),
     ];
   });
-  return [...routing, ...blocking];
+  return [...routing, ...blocking.flat()];
 }
 
-export function routingWithBlocked(views: Views, sites = views.sites()): Routing {
+/** @param omitted entries whose own traffic is left out */
+export function* routingWithBlocked(
+  views: Views,
+  sites = views.sites(),
+  omitted?: ReadonlySet<string>,
+): Work<Routing> {
   const { peers, services, routes } = views;
   const state = { peers, services, routes, sites: () => sites, accessRules: () => views.accessRules() };
-  return withBlocked(routingOf(state), sites, () => peers.list());
+  const entries = peers.list().filter(({ id }) => !omitted?.has(id));
+  return yield* withBlocked(yield* findingRouting(state, omitted), sites, entries);
 }

@@ -125,7 +125,11 @@ class Search {
     observe?: Observer,
   ) {
     const byEntry = (state: Routing) => Map.groupBy(state, ({ entry }) => entry.id);
-    const byExit = (state: Routing) => Map.groupBy(state, ({ exits }) => exits[0]?.id);
+    const byExit = (state: Routing) =>
+      Map.groupBy(
+        state.filter(({ routes }) => routes.length > 0),
+        ({ exits }) => exits[0]?.id,
+      );
     this.#feeders = [byExit(before), byExit(after)];
     this.#services = [byEntry(before), byEntry(after)];
     this.entries = new Map([...before, ...after].map(({ entry }) => [entry.id, entry]));

@@ -1,3 +1,4 @@
+import { atOnce, mapping, type Work } from '../../src/scheduling/slices.ts';
 import type { PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
 import type { Hop, Named } from '../../src/vocabulary/effect.ts';
 import { isOlder } from '../../src/vocabulary/version.ts';
@@ -32,7 +33,7 @@ export interface RoutedService extends Omit<Hop, 'route'> {
 /** All that decides the fate of traffic: the services whose routes are in their entries' kernels. Immutable. */
 export type Routing = readonly RoutedService[];
 
-/** The views are such a state, and so is a compose file. */
+/** The views are such a state. */
 export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   readonly peers: {
     get(
@@ -46,7 +47,10 @@ export interface RoutingState extends Members, Partial<Pick<Views, 'sites'>> {
   readonly accessRules?: () => readonly NumberedRule[];
 }
 
-export function routingOf(state: RoutingState): Routing {
+export const routingOf = (state: RoutingState): Routing => atOnce(findingRouting(state));
+
+/** @param omitted entries that get neither routes nor access rules */
+export function* findingRouting(state: RoutingState, omitted?: ReadonlySet<string>): Work<Routing> {
   const named = (id: PeerId): Named => ({ id, name: state.peers.get(id)?.name ?? id });
   const held = state.services.list().filter((service) => isHeld(state, service));
   const links = held
@@ -64,14 +68,19 @@ export function routingOf(state: RoutingState): Routing {
   const peers = state.peers.list();
   const entries = new Set(held.map(({ source_peer_id }) => source_peer_id));
   const [sites, rules] = [state.sites?.(), state.accessRules?.()];
-  const declared = new Map([...entries].map((entry) => [entry, declaredAt(peers, entry, sites)]));
   const routes = () =>
     state.services
       .list()
       .map((service) => operatorsRoutes(service, state.routes.ofService(service.id) as RouteView[]));
   const accessOf = sites && rules && accessAt({ rules, sites, routes });
-  const access = new Map([...entries].map((entry) => [entry, accessOf?.(entry)]));
-  return held.map((service) => {
+  const byEntry = new Map(
+    yield* mapping(entries, (entry) => {
+      const access = omitted?.has(entry) ? undefined : accessOf?.(entry);
+      return [entry, { declared: declaredAt(peers, entry, sites), access }] as const;
+    }),
+  );
+  return yield* mapping(held, (service) => {
+    const routes = omitted?.has(service.source_peer_id) ? [] : state.routes.ofService(service.id);
     const version = state.peers.get(service.source_peer_id)?.agent_version;
     return {
       service: { id: service.id, name: service.name },
@@ -79,14 +88,14 @@ export function routingOf(state: RoutingState): Routing {
       site: sites && tableOf(sites).siteOf(service.source_peer_id)?.name,
       exits: exitsOf(state, service).map(named),
       namedExits: namedExits(service),
-      declared: declared.get(service.source_peer_id) ?? UNDECLARED,
-      access: access.get(service.source_peer_id),
+      declared: byEntry.get(service.source_peer_id)?.declared ?? UNDECLARED,
+      access: byEntry.get(service.source_peer_id)?.access,
       on_failure: service.on_failure,
       ...(service.use_standby === false && { use_standby: false }),
       // In a past state, the entry may have run a release without hubs.
       isChained: version === undefined || !isOlder(version, '1.6.0'),
       isAtHub: hubs.has(service.source_peer_id),
-      routes: matchesAmong<RoutedRoute>(state.routes.ofService(service.id), state, service.source_peer_id),
+      routes: matchesAmong<RoutedRoute>(routes, state, service.source_peer_id),
     };
   });
 }

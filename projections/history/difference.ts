@@ -5,7 +5,7 @@ import type { Hlc, PeerId, Position, RouteKey, ServiceId } from '../../src/vocab
 import type { Effect } from '../../src/vocabulary/effect.ts';
 import { routingWithBlocked } from '../effect/blocked.ts';
 import { effectOf, type Networks } from '../effect/effect.ts';
-import { withoutPeerNames } from '../effect/routing.ts';
+import { type Routing, withoutPeerNames } from '../effect/routing.ts';
 import type { Fold } from '../fold.ts';
 import { numberClass } from '../folds/routes.ts';
 import { PROJECTION_NAMES } from '../projection-names.ts';
@@ -115,9 +115,9 @@ export async function compareMoments(
     const difference = { from: summaryOf(from), to: summaryOf(to), changes: changes.filter(isWritten) };
     if (moments.effect === undefined) return difference;
     const { networks, namesPeers } = moments.effect;
-    const routed = ({ fold }: Past) =>
-      namesPeers ? routingWithBlocked(fold) : withoutPeerNames(routingWithBlocked(fold));
-    return { ...difference, effect: yield* effectOf(routed(from), routed(to), networks) };
+    const shown = namesPeers ? (routing: Routing) => routing : withoutPeerNames;
+    const [was, is] = [yield* routingWithBlocked(from.fold), yield* routingWithBlocked(to.fold)];
+    return { ...difference, effect: yield* effectOf(shown(was), shown(is), networks) };
   }
   return inSlices(comparing(), log.signal);
 }

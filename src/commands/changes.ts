@@ -146,8 +146,12 @@ function* decideOne(
       return decideUpdateService(views, change.id, change.settings, context).events;
     case 'delete_service':
       return decideDeleteService(views, change.id, context).events;
-    case 'add_routes':
-      return (yield* addRoutes(change.service, change.routes)).events;
+    case 'add_routes': {
+      const service =
+        views.services.get(change.service) ??
+        views.services.list().find(({ name }) => name === change.service);
+      return (yield* addRoutes(service?.id ?? change.service, change.routes)).events;
+    }
     case 'update_route':
       return decideUpdateRoute(views, change.service, change.number, change.settings, context).events;
     case 'delete_route':

@@ -2,11 +2,13 @@ import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { ProtectedNetwork } from '../../projections/desired/contract.ts';
 import { routingWithBlocked, stillProtected, withRemembered } from '../../projections/effect/blocked.ts';
 import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
+import { effectOf, type Networks } from '../../projections/effect/effect.ts';
+import { omittedBranches } from '../../projections/effect/new-branches.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
 import type { Views } from '../../projections/views.ts';
 import { forEachOf, type Work } from '../scheduling/slices.ts';
 import type { ServiceId } from '../vocabulary/brand.ts';
-import type { Named } from '../vocabulary/effect.ts';
+import type { Effect, Named } from '../vocabulary/effect.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
 import { RELEASE_TYPES } from '../vocabulary/sites.ts';
 import { isStaged, stageViews } from './staged-views.ts';
@@ -21,17 +23,29 @@ const OF_NETWORKS: readonly AnyNewEvent['type'][] = [
 export class DryRun extends Error {
   /** Of the events that the command would append. */
   readonly count: number;
+  /** The number of new branches whose own routes `after` lacks. */
+  readonly omitted: number;
   readonly before: Routing;
   readonly after: Routing;
   /** By name, without the connections between sites. */
   readonly services: Readonly<Record<'created' | 'deleted', readonly string[]>>;
 
-  constructor({ count, services }: Pick<DryRun, 'count' | 'services'>, before: Routing, after: Routing) {
+  constructor(
+    { count, omitted, services }: Pick<DryRun, 'count' | 'omitted' | 'services'>,
+    before: Routing,
+    after: Routing,
+  ) {
     super('a dry run changes nothing');
     this.count = count;
     this.services = services;
     this.before = before;
     this.after = after;
+    this.omitted = omitted;
+  }
+
+  *effect(networks: Networks, shown = (state: Routing) => state): Work<Effect> {
+    const effect = yield* effectOf(shown(this.before), shown(this.after), networks);
+    return this.omitted === 0 ? effect : { ...effect, omitted_gateways: this.omitted };
   }
 }
 
@@ -50,7 +64,9 @@ export function* dryRunOf(
   const [was, is] = routed.every(({ type }) => OF_NETWORKS.includes(type))
     ? sitesNearChange(views, staged.views)
     : [];
-  const [before, after] = [routingWithBlocked(views, was), routingWithBlocked(staged.views, is)];
+  const before = yield* routingWithBlocked(views, was);
+  const omitted = omittedBranches(before, staged.views);
+  const after = yield* routingWithBlocked(staged.views, is, omitted);
   const namesIn = (state: Views, wanted: AnyNewEvent['type']) =>
     routed.flatMap(({ type, entity }) => {
       const service = type === wanted ? state.services.get(entity as ServiceId) : undefined;
@@ -58,6 +74,7 @@ export function* dryRunOf(
     });
   const summary = {
     count: events.length,
+    omitted: omitted.size,
     services: {
       created: namesIn(staged.views, 'service.created'),
       deleted: namesIn(views, 'service.deleted'),

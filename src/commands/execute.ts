@@ -127,12 +127,9 @@ export function createExecutor(deps: {
           ? events
           : yield* restating(views, localPeer, { ...decision, events }, checkRights);
       if (written.length === 0 && !request.dryRun) return { events: [], result };
-      const records = yield* blockEvents(views, localPeer, events);
-      const transaction = explained(views, localPeer, written.concat(records), request.reason);
       yield* checkRights(events);
-      requireUpgradedMembers(views, records);
-      if (events.some(mayGrant))
-        yield* requiringOneOwner(views, events, site ? null : (request.covers ?? []), context);
+      const records = yield* concluding(views, events, site ? null : (request.covers ?? []), context);
+      const transaction = explained(views, localPeer, written.concat(records), request.reason);
       if (request.dryRun) {
         const host = { id: localPeer, name: views.peers.get(localPeer)?.name ?? localPeer };
         throw yield* dryRunOf(views, events.concat(records), { host, networks: deps.remembered?.() ?? [] });
@@ -156,6 +153,19 @@ export function createExecutor(deps: {
     },
     executeInSlices: (request, decide) => log.writes.run(executing(request, decide), 'last'),
   };
+}
+
+/** Checks the rules that hold for every command, and returns the events that follow from its own. */
+export function* concluding(
+  views: Views,
+  events: readonly AnyNewEvent[],
+  covers: readonly string[] | null,
+  context: DecisionContext,
+): Work<readonly AnyNewEvent[]> {
+  const records = yield* blockEvents(views, context.localPeer, events);
+  requireUpgradedMembers(views, records);
+  if (events.some(mayGrant)) yield* requiringOneOwner(views, events, covers, context);
+  return records;
 }
 
 const isShared = ({ type }: AnyNewEvent): boolean => CATALOGUE[type].stream === 'config';

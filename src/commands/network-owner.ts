@@ -62,8 +62,7 @@ function refuseTaking(claim: OwnedNetwork, rival: OwnedNetwork, covers: Covers):
 }
 
 /** The deciding host also owns the LANs that it has not declared. A network that leads to the claimant joins the two hosts. */
-function ownLans(owners: readonly Owner[], { gateways }: Owner, { localPeer, networks = [] }: Host) {
-  const owner = owners.find((one) => one.gateways.includes(localPeer));
+function ownLans(owner: Owner | undefined, { gateways }: Owner, { localPeer, networks = [] }: Host) {
   if (owner === undefined || gateways.includes(localPeer)) return [];
   return networks
     .filter((one) => !isInternalInterface(one.interface) && !gateways.some((id) => one.leads_to.includes(id)))
@@ -89,8 +88,20 @@ export function requireUnowned(
         isWithin(one.cidr, cidr) &&
         !grants.some((grant) => grant.cidr === one.cidr),
     );
+  const rivals = Map.groupBy(
+    overlapsAmong([...grants, ...owned]).flatMap(({ outer, inner }) => [
+      [outer, inner] as const,
+      [inner, outer] as const,
+    ]),
+    ([one]) => one,
+  );
+  const isOwned = new Set(owned);
+  const local = owners.find(({ gateways }) => gateways.includes(host.localPeer));
   for (const grant of grants)
-    for (const rival of [...owned, ...ownLans(owners, grant.owner, host)]) {
+    for (const rival of [
+      ...(rivals.get(grant) ?? []).flatMap(([, other]) => (isOwned.has(other) ? other : [])),
+      ...ownLans(local, grant.owner, host),
+    ]) {
       if (rival.owner.id === grant.owner.id || !overlaps(grant.cidr, rival.cidr)) continue;
       if (isWithin(rival.cidr, grant.cidr) || !isSummary(rival)) refuseTaking(grant, rival, covers);
     }
@@ -101,14 +112,14 @@ function newGrants(before: Views, owners: readonly Owner[], events: readonly Any
   const removed = events.flatMap(({ type, entity }) => (type === 'peer.removed' ? entity : []));
   const written = new Set(events.filter(mayGrant).map(({ entity }) => entity));
   const earlier = ownersIn(before);
+  const byId = new Map(earlier.map((one) => [one.id, one]));
   return owners
     .filter(({ gateways }) => gateways.length === 0 || gateways.some((id) => written.has(id)))
     .flatMap((owner) => {
       // A gateway that leaves a site takes none of its networks along.
-      const inherits = ({ id, isSite, gateways }: Owner): boolean =>
-        id === owner.id ||
-        (!isSite && gateways.some((peer) => owner.gateways.includes(peer) || removed.includes(peer)));
-      const held = earlier.filter(inherits).flatMap(({ networks }) => networks);
+      const held = [...new Set([owner.id, ...owner.gateways, ...removed])].flatMap(
+        (id) => byId.get(id)?.networks ?? [],
+      );
       return ownedNetworks([owner]).filter(
         ({ cidr }) => !held.includes(cidr) && !isNarrowing(cidr, held, earlier, owner),
       );

@@ -338,7 +338,7 @@ export function requireOneRoute(views: Views, serviceId: ServiceId, name: RouteN
   );
 }
 
-function checkSites(views: Views, route: RouteSettings, at: string): RouteSites {
+function checkSites(siteId: (named: string) => string, route: RouteSettings, at: string): RouteSites {
   for (const side of ['source', 'dest'] as const)
     if (route[`${side}_site`] != null && route[`${side}_cidr`] != null)
       throw invalid(`${at}/${side}_site`, `a route takes a ${side}_site or a ${side}_cidr, but not both.`);
@@ -354,12 +354,16 @@ function checkSites(views: Views, route: RouteSettings, at: string): RouteSites 
       'a route to a site has no exceptions. Give the excepted network a route of its own, which wins because it is narrower.',
     );
   const idOf = (named: string | null | undefined) =>
-    named == null || named === ALL_SITES ? named : requireSite(views, named).id;
+    named == null || named === ALL_SITES ? named : siteId(named);
   return sitesOfRoute({ source_site_id: idOf(source_site), dest_site_id: idOf(dest_site) });
 }
 
-function checkRule(views: Views, route: RouteSettings, at: string): Rule {
-  const sites = (route.source_site ?? route.dest_site) == null ? undefined : checkSites(views, route, at);
+const checkRule = (views: Views, route: RouteSettings, at: string): Rule =>
+  canonicalRule(route, at, (named) => requireSite(views, named).id);
+
+/** @param at the pointer of the route in the request */
+export function canonicalRule(route: RouteSettings, at: string, siteId: (named: string) => string): Rule {
+  const sites = (route.source_site ?? route.dest_site) == null ? undefined : checkSites(siteId, route, at);
   const source_cidr = route.source_cidr == null ? null : networkCidr(route.source_cidr, `${at}/source_cidr`);
   const dest_cidr = route.dest_cidr == null ? null : networkCidr(route.dest_cidr, `${at}/dest_cidr`);
   if (source_cidr === null && dest_cidr === null && sites === undefined) {

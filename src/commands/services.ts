@@ -136,10 +136,10 @@ export function requireService(views: Views, id: ServiceId): ServiceView {
  * until that name is free in the whole cluster as known here; the reconciler reports what a partition still lets through.
  */
 function chooseId(views: Views, context: DecisionContext): ServiceId {
-  const taken = new Set(views.services.list().map((service) => interfaceNameOf(service.id)));
   for (let i = 0; i < ID_TRIES; i += 1) {
     const id = `svc_${ulid(context.now, context.fraction)}` as ServiceId;
-    if (!taken.has(interfaceNameOf(id))) return id;
+    const name = interfaceNameOf(id);
+    if (!views.services.list().some((service) => service.id.startsWith(name))) return id;
   }
   throw new ArcticError('UNAVAILABLE', 'too many services were created in this millisecond; try again.');
 }
@@ -171,7 +171,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
     } else if (changed.has(field) || changed.has('source_peer_id') || changed.has('requires_interface')) {
       const other = sameAddress(views, id, settings, field);
       if (other !== undefined)
-        fault(field, `is the address of service ${other.id} (${other.name}) on the same peer already`);
+        fault(field, `is already the address of service ${other.name} on the same peer`);
     }
   }
   if (settings.fully_transparent && settings.transport_type !== 'tcp') {
@@ -183,7 +183,7 @@ function checkRules(views: Views, id: ServiceId, settings: Settings, changed: Re
   if (settings.use_standby === false && settings.on_failure === 'direct') {
     fault(
       'on_failure',
-      "cannot be 'direct' with --no-standby, because bypassed traffic could take a standby uplink unencrypted. Use 'reject', or allow standby uplinks with --standby",
+      "cannot be 'direct' for a service that avoids standby uplinks, because bypassed traffic could take one unencrypted. Use 'reject', or allow standby uplinks",
     );
   }
   const [first] = faults;

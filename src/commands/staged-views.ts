@@ -2,8 +2,6 @@ import { addsRule } from '../../events/access-rules.ts';
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import { addsRoute } from '../../events/log/outline.ts';
-import { pairKey } from '../../projections/sites/layout.ts';
-import { sitesView } from '../../projections/sites/view.ts';
 import { withConnections } from '../../projections/sites/with-connections.ts';
 import type {
   AccessRuleView,
@@ -12,20 +10,17 @@ import type {
   PeerView,
   RouteView,
   ServiceView,
-  SiteLayout,
-  SiteRecord,
-  SitesView,
   StoredServices,
   Views,
 } from '../../projections/views.ts';
 import { isPause, type Work } from '../scheduling/slices.ts';
-import type { Cidr, Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../vocabulary/brand.ts';
+import type { Hlc, PeerId, RouteKey, ServiceId, SiteId } from '../vocabulary/brand.ts';
 import { type AnyChoice, choiceOf } from '../vocabulary/net/route-choice.ts';
 import { SETS_PEER } from '../vocabulary/peer-settings.ts';
 import { type AddedRouteSettings, addedOfRoute, setsRoutes } from '../vocabulary/route-settings.ts';
 import { fieldsWrittenBy, routeWithoutAdded } from '../vocabulary/service-settings.ts';
-import { SETS_SITE } from '../vocabulary/site-settings.ts';
 import { type RouteSites, sitesOfRoute } from '../vocabulary/sites.ts';
+import { stageSites } from './staged-sites.ts';
 
 /** Views as they will be once events that are decided on are in the log, for the next decision of the same transaction. */
 export interface StagedViews {
@@ -62,7 +57,7 @@ function overlay<K, V extends { readonly id: K }>(base: Collection<K, V>): Overl
 }
 
 /** The views with one peer added or changed. */
-export const withPeer = (base: Views, peer: PeerView): Views => stageViews(base, peer).views;
+export const withPeer = (base: Views, peer: PeerView): Views => stageViews(base, [peer]).views;
 
 /** Whether an event has a staged form. Other events change no route, role or network. */
 export const isStaged = ({ type }: AnyNewEvent): boolean =>
@@ -78,28 +73,14 @@ const UNWRITTEN = { created_at: '', created_hlc: '' as Hlc, version: 0 } as cons
 /** Sorts after every reading of the clock, so that a new route ranks as it will in the log. */
 const youngest = (count: number): Hlc => `~${String(count).padStart(9, '0')}` as Hlc;
 
-export function stageViews(base: Views, peer?: PeerView): StagedViews {
+export function stageViews(base: Views, givenPeers: readonly PeerView[] = []): StagedViews {
   const services = overlay<ServiceId, ServiceView>(base.stored.services);
   const stagedRecords = new Map<ServiceId, ConnectionRecord>();
   /** Undefined after a change of a record. */
   let recordsNow: ReturnType<StoredServices['records']> | undefined;
-  let isRetired = false;
-  const hasTable = (): boolean => isRetired || base.sites().hasTable;
   const peers = overlay<PeerId, PeerView>(base.peers);
-  if (peer !== undefined) peers.put(peer.id, peer);
-  let records: readonly SiteRecord[] | undefined;
-  let blocked: SitesView['blocked'] | undefined;
-  let layout: SiteLayout | null | undefined;
-  /** Undefined after a change of a peer or a site. */
-  let sitesNow: SitesView | undefined;
-  const sites = (): SitesView =>
-    (sitesNow ??= sitesView(
-      records ?? base.sites().all,
-      { layout: layout === null ? undefined : (layout ?? base.sites().layout), hasTable: hasTable() },
-      peers.list(),
-      blocked ?? base.sites().blocked,
-      base.sites(),
-    ));
+  for (const peer of givenPeers) peers.put(peer.id, peer);
+  const { sites, hasTable, stage: stageSite, touch } = stageSites(base, peers);
   let accessRules: readonly AccessRuleView[] | undefined;
   let nextRule: number | undefined;
   /** Routes that change, by service and number; undefined: deleted. */
@@ -234,30 +215,6 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
     else put({ ...row, ...(event.data as Partial<RouteView>) });
   }
 
-  function stageSite({ type, entity, data }: AnyNewEvent): void {
-    const { all, layout: present } = sites();
-    if (type === 'site.services_retired') isRetired = true;
-    else if (type === 'site.created')
-      records = [...all, { id: entity as SiteId, shared_address: null, ...data }];
-    else if (SETS_SITE.includes(type) || type === 'site.networks_declared')
-      records = all.map((one) => (one.id === entity ? { ...one, ...(data as Partial<SiteRecord>) } : one));
-    else if (type === 'site.deleted') records = all.filter(({ id }) => id !== entity);
-    else if (type === 'site.layout_set' && data.hub_id === null) layout = null;
-    else if (type === 'site.layout_set' || (type === 'site.standby_hub_set' && present))
-      layout = { ...present, ...data } as SiteLayout;
-    else if (type === 'site.link_set' && present) {
-      const others = (present.links ?? []).filter((pair) => pairKey(pair) !== pairKey(data.site_ids));
-      layout = { ...present, links: data.linked ? [...others, data.site_ids as SiteId[]] : others };
-    } else if (type === 'site.networks_blocked' || type === 'site.networks_released')
-      blocked = (blocked ?? base.sites().blocked)
-        .filter(({ cidr }) => !data.networks.includes(cidr))
-        .concat(
-          type === 'site.networks_blocked'
-            ? data.networks.map((cidr) => ({ cidr: cidr as Cidr, site_id: entity as SiteId }))
-            : [],
-        );
-  }
-
   function stageRule(event: AnyNewEvent): void {
     const others = (accessRules ?? base.accessRules()).filter(({ key }) => key !== event.entity);
     accessRules = others;
@@ -328,6 +285,7 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
       for (const [index, event] of events.toSorted((a, b) => isSetting(a) - isSetting(b)).entries()) {
         if (isPause(index)) yield;
         const { type, entity } = event;
+        const formerSite = peers.get(entity as PeerId)?.site_id;
         if (type.startsWith('service.')) stageService(entity as ServiceId, event);
         else if (setsRoutes(event)) yield* stageSetting(event.data);
         else if (type.startsWith('route.')) stageRoute(entity as RouteKey, event);
@@ -363,7 +321,8 @@ export function stageViews(base: Views, peer?: PeerView): StagedViews {
           if (row !== undefined)
             peers.put(row.id, { ...row, membership: type === 'peer.left' ? 'left' : 'removed' });
         } else throw new TypeError(`${type} has no staged form`);
-        if (/^(peer|site)\./.test(type)) sitesNow = undefined;
+        if (type.startsWith('peer.'))
+          for (const site of [formerSite, peers.get(entity as PeerId)?.site_id]) touch(site);
       }
     },
   };

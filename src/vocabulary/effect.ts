@@ -92,6 +92,8 @@ export interface Effect {
   /** The first ones, gravest first. */
   readonly changes: readonly FateChange[];
   readonly between_sites: readonly BetweenSites[];
+  /** The gateways of so many new branches had no route before, and their own traffic is neither counted nor listed. */
+  readonly omitted_gateways?: number;
   /** These hosts were taken to have no networks of their own. */
   readonly unknown_networks: readonly Named[];
 }

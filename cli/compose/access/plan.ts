@@ -1,11 +1,11 @@
 /** Compares the wanted access rules with those of the cluster. Pure. */
 
 import { livingEnds } from '../../../projections/access/ends.ts';
-import { Fold } from '../../../projections/fold.ts';
 import type { AccessRuleView, SitesView } from '../../../projections/views.ts';
 import { ruleAdded } from '../../../src/commands/access/rules.ts';
 import { rulesWithoutSite } from '../../../src/commands/access/site-deletion.ts';
 import { requireTerms } from '../../../src/commands/access/terms.ts';
+import { emptyViews, NO_HOST, planContext } from '../../../src/commands/plan.ts';
 import { stageViews } from '../../../src/commands/staged-views.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
 import { type AccessEnd, type AccessTerms, termsKey } from '../../../src/vocabulary/access.ts';
@@ -14,7 +14,6 @@ import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { ruleNumbersText, ruleText } from '../../../src/vocabulary/text/access-text.ts';
 import { configurationFailure } from '../../failure.ts';
 import type { SitePlan } from '../sites/plan.ts';
-import { planContext } from '../sites/staged.ts';
 import { type RuleSpec, type RuleState, ruleSpecOf, sitesFor } from './spec.ts';
 
 export interface AccessRequest {
@@ -43,11 +42,10 @@ export interface AccessChange {
 }
 
 /** A new rule has no number yet. */
-export type PlannedRule = Omit<RuleState, 'id'> & { readonly id: number | null };
+type PlannedRule = Omit<RuleState, 'id'> & { readonly id: number | null };
 
 export interface AccessPlan {
   readonly changes: readonly AccessChange[];
-  readonly after: readonly PlannedRule[];
   readonly warnings: readonly string[];
 }
 
@@ -76,9 +74,9 @@ function wantedRules(
 function withoutSites(rules: readonly RuleState[], { before, after }: SitePlan): readonly PlannedRule[] {
   const gone = before.filter(({ id }) => !after.some((site) => site.id === id));
   if (gone.length === 0) return rules;
-  const { views, staging } = stageViews(new Fold());
+  const { views, staging } = stageViews(emptyViews());
   atOnce(staging(rules.map((rule) => ruleAdded(rule.key, rule.id, rule))));
-  const context = planContext();
+  const context = planContext(views, NO_HOST);
   for (const [at, { id }] of gone.entries()) {
     const sites = sitesFor(before.filter((site) => !gone.slice(0, at).includes(site)));
     atOnce(staging(rulesWithoutSite({ ...views, sites: () => sites }, id as SiteId, context)));
@@ -149,7 +147,6 @@ export function planAccess(
         }),
       ),
     ],
-    after,
     warnings:
       request && left.length > 0
         ? [

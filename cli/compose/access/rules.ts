@@ -7,9 +7,8 @@ import {
   MAX_ACCESS_RULES,
   termsKey,
 } from '../../../src/vocabulary/access.ts';
-import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { checkAddresses } from '../../../src/vocabulary/net/cidr.ts';
-import { type Refuse, refuseTwice } from '../checks.ts';
+import { attempt, type Refuse, refuseTwice } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { Placed } from '../reader.ts';
 import { type RuleSite, type RuleSpec, ruleSpecOf, sitesFor } from './spec.ts';
@@ -47,16 +46,13 @@ export function checkAccess(
     const { action, from, to, protocol, ports } = rule;
     if (!action || !from || !to) return [];
     const given = { action: action.value, from: from.value, to: to.value, protocol: protocol?.value };
-    try {
-      const terms = requireTerms(
-        { sites: () => sites },
-        {
-          ...given,
-          ports: ports?.value.join(),
-          log_only: rule.log_only?.value,
-          expires: rule.expires?.value,
-        },
-      );
+    const decide = () => {
+      const limits = {
+        ports: ports?.value.join(),
+        log_only: rule.log_only?.value,
+        expires: rule.expires?.value,
+      };
+      const terms = requireTerms({ sites: () => sites }, { ...given, ...limits });
       refuseTwice(
         seen,
         termsKey(terms),
@@ -67,10 +63,7 @@ export function checkAccess(
       );
       const spec = ruleSpecOf(sites, { ...terms, reason: null }) as RuleSpec;
       return { ...spec, reason: rule.reason && requireReason(rule.reason.value) };
-    } catch (error) {
-      if (!(error instanceof ArcticError)) throw error;
-      const field = error.details[0]?.pointer.split('/')[1] as 'from';
-      return refuse(rule[field]?.at ?? rule.at, error.message.replace(/\.$/, '')) ?? [];
-    }
+    };
+    return attempt(rule.at, refuse, decide, (field) => rule[field as 'from']?.at) ?? [];
   });
 }

@@ -1,16 +1,16 @@
 /** Access rules in cluster.yaml. The agent's own decisions check them, on the sites of the file or the plan. Pure. */
 
 import { livingEnds } from '../../../projections/access/ends.ts';
+import { sitesView } from '../../../projections/sites/view.ts';
 import type { AccessRuleView, SitesView } from '../../../projections/views.ts';
 import type { RuleSettings } from '../../../src/commands/access/terms.ts';
 import { ACCESS_ACTIONS, type AccessEnd, type AccessTerms } from '../../../src/vocabulary/access.ts';
-import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
+import type { Cidr, SiteId } from '../../../src/vocabulary/brand.ts';
 import { PROTOCOLS, portRanges } from '../../../src/vocabulary/net/route-choice.ts';
 import { changedIn, rowsOf } from '../../../src/vocabulary/setting.ts';
 import { ADDED_SITE_SETTINGS, type AddedSiteSettings } from '../../../src/vocabulary/site-settings.ts';
 import { endText } from '../../../src/vocabulary/text/access-text.ts';
 import { literal } from '../interpolation.ts';
-import { viewOf } from '../sites/spec.ts';
 
 const ENDS = 'Sites, groups, networks, addresses, all, branches or internet.';
 
@@ -39,39 +39,22 @@ export const unexpired = (rules: readonly RuleSpec[], now: number): readonly Rul
 export type RuleState = Pick<AccessRuleView, keyof AccessTerms | 'key' | 'id' | 'reason'>;
 
 export interface RuleSite extends AddedSiteSettings {
-  readonly standby_hub?: boolean;
   readonly id?: string | undefined;
   readonly name: string;
-  readonly hub?: boolean;
-  readonly branches_reach?: 'all' | 'hub' | null;
-  readonly gateways?: readonly string[];
   readonly networks?: readonly string[];
 }
 
 /** A site that does not exist yet gets a stand-in for its id. */
-export function sitesFor(sites: readonly RuleSite[], peerId = (name: string) => name): SitesView {
-  const all = sites.map(({ id, name, gateways = [], networks = [], ...added }, at) => ({
+export function sitesFor(sites: readonly RuleSite[]): SitesView {
+  const all = sites.map(({ id, name, networks = [], ...added }, at) => ({
     ...changedIn(ADDED_SITE_SETTINGS, added),
     id: (id ?? `site_${at}`) as SiteId,
     name,
     shared_address: null,
-    gateways: gateways.map(peerId) as PeerId[],
+    gateways: [],
     networks: networks as readonly Cidr[],
   }));
-  const byId = new Map(all.map((site) => [site.id as string | undefined, site]));
-  const at = sites.findIndex(({ hub }) => hub);
-  const [hub, standby] = [all[at], all[sites.findIndex(({ standby_hub }) => standby_hub)]];
-  return {
-    ...viewOf([]),
-    all,
-    layout: hub && {
-      hub_id: hub.id,
-      branches_reach: sites[at]?.branches_reach ?? 'all',
-      ...(standby && { standby_hub_id: standby.id }),
-    },
-    get: (id) => byId.get(id),
-    nameOf: (id) => byId.get(id)?.name,
-  };
+  return sitesView(all, { layout: undefined, hasTable: true }, []);
 }
 
 /** With the names of its sites, and without the deleted ones. Undefined if a side has nothing left. */

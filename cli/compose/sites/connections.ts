@@ -18,7 +18,6 @@ import {
   linkName,
   linkRoute,
   linkRoutes,
-  linkService,
   linksOf,
   servesLink,
 } from './spec.ts';
@@ -35,10 +34,7 @@ export interface ConnectionPlan {
   readonly current: readonly ServiceState[];
   /** A listed connection needs the name of these services, as when a cluster moves to sites. */
   readonly displaced: ReadonlySet<ServiceState>;
-  /** The changes to send. */
   readonly changes: readonly Change[];
-  /** With those that the agent derives. Only the effect on traffic reads them. */
-  readonly implied: readonly Change[];
   readonly warnings: readonly string[];
 }
 
@@ -53,22 +49,19 @@ const isOwn = (route: RouteSpec, far: string | undefined): boolean =>
       route.dest_site === far &&
       route.priority <= linkRoute({ is_direct: true }).priority;
 
-/** The connection after the agent's changes and the file's. */
-function afterPlan({ link, present, listed }: Planned): WantedService {
+/** A listed connection, with the exits and the route that the agent derives. */
+function completed(link: Link, listed: WantedService): WantedService {
   const { target_peer, fallback_peers } = linkDefaults(link);
-  const service = listed ?? present ?? linkService(link);
   if (isToInternet(link)) {
-    const routes = [...linkRoutes(link), ...service.routes.filter((route) => !isInternetRoute(route))];
-    return { ...service, target_peer, fallback_peers, routes };
+    const routes = [...linkRoutes(link), ...listed.routes.filter((route) => !isInternetRoute(route))];
+    return { ...listed, target_peer, fallback_peers, routes };
   }
   const own = linkRoute(link);
-  const routes = service.routes.map((route) =>
-    (listed ? isLinkRoute(route, link.dest_site_id) : isOwn(route, present?.connects?.far))
-      ? { ...route, ...own, source_cidr: route.source_cidr }
-      : route,
+  const routes = listed.routes.map((route) =>
+    isLinkRoute(route, link.dest_site_id) ? { ...route, ...own } : route,
   );
-  const hasRoute = service.narrowed || routes.some((route) => isLinkRoute(route, link.dest_site_id));
-  return { ...service, target_peer, fallback_peers, routes: hasRoute ? routes : [...routes, own] };
+  const hasRoute = listed.narrowed || routes.some((route) => isLinkRoute(route, link.dest_site_id));
+  return { ...listed, target_peer, fallback_peers, routes: hasRoute ? routes : [...routes, own] };
 }
 
 const narrowingFailure = (name: string) =>
@@ -149,15 +142,12 @@ export function planConnections(
   differ: Differ,
 ): ConnectionPlan {
   const all = plannedConnections(request, current, sites);
-  const [changes, implied, warnings]: [Change[], Change[], string[]] = [[], [], []];
+  const [changes, warnings]: [Change[], string[]] = [[], []];
   for (const one of all.filter(({ link }) => link.exits.length > 0)) {
     const { link, present, listed } = one;
     // The agent carries a stored narrowing over by itself.
-    const isListed = listed !== undefined && !(request.isPast && listed.narrowed);
-    const found = differ(afterPlan(isListed ? one : { ...one, listed: undefined }), present);
-    implied.push(...found);
-    if (!isListed) continue;
-    for (const change of found) {
+    if (listed === undefined || (request.isPast && listed.narrowed)) continue;
+    for (const change of differ(completed(link, listed), present)) {
       if (change.kind !== 'service') continue;
       if (change.action === 'change') changes.push(...stated(change, one));
       else if (listed.narrowed) throw narrowingFailure(listed.name);
@@ -171,18 +161,6 @@ export function planConnections(
         `the fallback exits of '${listed.name}' follow from the sites, so ${ignored.join(', ')} is ignored`,
       );
   }
-  const staying = new Set(all.map(({ present }) => present));
-  const waiting = new Set(sites.after.flatMap(({ id, gateways }) => (gateways.length === 0 ? id : [])));
-  for (const service of current) {
-    const { connects, name } = service;
-    if (connects === undefined || staying.has(service) || waiting.has(connects.site_id)) continue;
-    const routes = service.routes.filter((route) => !isOwn(route, connects.far));
-    implied.push(
-      ...(routes.length > 0
-        ? differ({ ...service, routes }, service)
-        : [{ kind: 'service', action: 'remove', name, service } as const]),
-    );
-  }
   const listed = new Set(all.map((one) => one.listed));
   const wanted = request.services.filter((one) => !listed.has(one) && !one.isConnection);
   if (!request.isPast && all.length > 0) refuseLeftovers(wanted, current);
@@ -192,6 +170,7 @@ export function planConnections(
     wanted,
     current: others,
     displaced: new Set(others.filter(({ name }) => names.has(name))),
-    ...{ changes, implied, warnings },
+    changes,
+    warnings,
   };
 }

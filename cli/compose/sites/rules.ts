@@ -1,122 +1,71 @@
 /** Checks the sites of a file with the agent's decisions, and recognizes the listed services that connect them. */
 
 import { isToInternet } from '../../../projections/sites/table.ts';
-import type { SiteView, Views } from '../../../projections/views.ts';
-import { gatewayEvents } from '../../../src/commands/sites/gateways.ts';
-import { hubRefusal } from '../../../src/commands/sites/internet.ts';
-import { setLinks, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
-import { valuesAfter } from '../../../src/commands/sites/settings.ts';
-import { transactionOn } from '../../../src/commands/staged-views.ts';
+import { internetEvents } from '../../../src/commands/sites/internet.ts';
+import { setLink, setStandbyHub } from '../../../src/commands/sites/second-paths.ts';
+import { type SiteChange, updateSite } from '../../../src/commands/sites/sites.ts';
 import { atOnce } from '../../../src/scheduling/slices.ts';
-import type { PeerId } from '../../../src/vocabulary/brand.ts';
-import { ArcticError } from '../../../src/vocabulary/errors.ts';
 import { SITE_SETTINGS } from '../../../src/vocabulary/site-settings.ts';
 import { ALL_SITES } from '../../../src/vocabulary/sites.ts';
 import { didYouMean } from '../../../src/vocabulary/text/suggest.ts';
-import { type Refuse, refuseTwice } from '../checks.ts';
+import { attempt, type Refuse, refuseTwice, type Trial } from '../checks.ts';
 import type { Range } from '../diagnostic.ts';
 import type { ParsedFile, ParsedPeer, ParsedService, ParsedSite } from '../document.ts';
 import type { PeerSpec, SiteSpec } from '../spec.ts';
 import { hasEndsOf, type Link, linkDefaults, linkName, linkRoutes, linksOf, overlapsOf } from './spec.ts';
-import { withSites } from './staged.ts';
-
-/** Gives the agent's refusal a place in the file. A remedy with flags does not apply there. */
-function attempt<Result>(at: Range, refuse: Refuse, decide: () => Result): Result | undefined {
-  try {
-    return decide();
-  } catch (error) {
-    if (!(error instanceof ArcticError)) throw error;
-    const sentences = error.message.split(/(?<=\.) (?=[A-Z])/);
-    return refuse(at, sentences.filter((one, index) => index === 0 || !/ --|arctic /.test(one)).join(' '));
-  }
-}
 
 /** Undefined for a file without `sites`. */
 export function checkSites(
   file: ParsedFile,
   peers: readonly PeerSpec[],
+  trial: Trial,
   refuse: Refuse,
 ): readonly SiteSpec[] | undefined {
   const { sites, branches_reach } = file;
   if (branches_reach && !sites?.some(({ hub }) => hub?.value))
     refuse(branches_reach.at, "branches_reach needs a site with 'hub: true'");
   if (sites === undefined) return undefined;
-  const hubs = new Map<string, string>();
-  const checked: SiteSpec[] = [];
-  const byName = new Map(peers.map((peer) => [peer.name, peer]));
+  const [hub, ...rivals] = sites.filter((site) => site.hub?.value);
+  for (const rival of rivals)
+    refuse(
+      (rival.hub ?? rival.name).at,
+      `site '${hub?.name.value}' is already the hub; a cluster has only one`,
+    );
   const listed = new Map(file.peers.map((peer) => [peer.name.value, peer]));
-  const earlier = createRivals();
-  for (const parsed of sites) {
-    const { name, hub, standby_hub, links, covers } = parsed;
-    if (hub?.value)
-      refuseTwice(
-        hubs,
-        'hub',
-        name.value,
-        hub.at,
-        (first) => `site '${first}' is already the hub; a cluster has only one`,
-        refuse,
-      );
-    if (parsed.internet_through?.value === 'hub' && (hub?.value || standby_hub?.value))
-      attempt(parsed.internet_through.at, refuse, () => {
-        throw hubRefusal(name.value, !hub?.value);
-      });
-    const empty: SiteSpec = {
-      name: '',
-      hub: hubs.get('hub') === name.value,
-      branches_reach: hub?.value ? (branches_reach?.value ?? 'all') : null,
-      gateways: [],
+  const layout = {
+    hub_id: idAt(sites.indexOf(hub as ParsedSite)),
+    branches_reach: branches_reach?.value ?? 'all',
+  };
+  if (hub) atOnce(trial.add([{ type: 'site.layout_set', entity: 'sites', data: layout }]));
+  const checked = sites.map((parsed, at): SiteSpec => {
+    const { name, standby_hub, links, covers } = parsed;
+    // The hubs are where a cluster begins. Any other site can wait for its host.
+    const isOpen = parsed.gateways
+      ? parsed.gateways.value.length === 0
+      : !(listed.has(name.value) || parsed.hub?.value || standby_hub?.value);
+    const gateways = isOpen ? [] : checkGateways(parsed, listed, refuse);
+    return {
+      hub: parsed === hub,
+      branches_reach: parsed === hub ? layout.branches_reach : null,
+      gateways,
       shared_address: null,
       networks: [],
       ...(standby_hub && { standby_hub: standby_hub.value }),
       ...(links && { links: links.value }),
       ...(covers && { covers: covers.value }),
+      ...decideSite(parsed, idAt(at), gateways, trial, refuse),
+      name: name.value,
+      ...(isOpen && { keepsGateways: true }),
     };
-    const gateways = parsed.gateways?.value ?? [name.value];
-    const words = [
-      name.value,
-      ...gateways,
-      ...(parsed.groups?.value ?? []).map((one) => one.replace(/\s*=.*/s, '')),
-    ];
-    const rivals = earlier.of(words);
-    const named = gateways.flatMap((one) => byName.get(one) ?? []);
-    const viewsWith = (site: SiteSpec) => withSites(named, [...rivals, site]);
-    const site = { ...checkValues(parsed, empty, viewsWith(empty), refuse), name: name.value };
-    // The hubs are where a cluster begins. Any other site can wait for its host.
-    const isOpen = parsed.gateways
-      ? gateways.length === 0
-      : !(listed.has(name.value) || hub?.value || standby_hub?.value);
-    const whole: SiteSpec = isOpen
-      ? { ...site, keepsGateways: true }
-      : { ...site, gateways: checkGateways(parsed, listed, viewsWith(site), refuse) };
-    checked.push(whole);
-    earlier.add(words, whole);
-  }
-  const views = withSites(
-    peers,
-    checked.map((site) => ({ ...site, standby_hub: false, links: [] })),
-  );
-  checkSecondPaths(sites, views, refuse);
+  });
+  checkSecondPaths(sites, trial, refuse);
   refuseMisspelled(sites, checked, peers, refuse);
   checkOverlaps(sites, checked, peers, refuse);
   checkReferences(file, refuse);
   return checked;
 }
 
-/** A site is checked beside the hub and the earlier sites that use one of its names, because all pairs would take squared time. */
-function createRivals() {
-  const byWord = new Map<string, readonly SiteSpec[]>();
-  const HUB = '';
-  return {
-    of: (words: readonly string[]) => [
-      ...new Set([HUB, ...words].flatMap((word) => byWord.get(word.normalize()) ?? [])),
-    ],
-    add(words: readonly string[], site: SiteSpec): void {
-      for (const word of new Set([...words, ...(site.hub ? [HUB] : [])].map((one) => one.normalize())))
-        byWord.set(word, [...(byWord.get(word) ?? []), site].slice(0, 2));
-    },
-  };
-}
+const idAt = (index: number): string => `site_${index}`;
 
 /** A slip in a name would leave a site waiting for the peer that stands beside it in the file. */
 function refuseMisspelled(
@@ -137,24 +86,35 @@ function refuseMisspelled(
   }
 }
 
-/** One setting at a time, so that each fault has its place. */
-function checkValues(parsed: ParsedSite, empty: SiteSpec, views: Views, refuse: Refuse): SiteSpec {
-  let site = empty;
-  for (const { field } of SITE_SETTINGS) {
+/** Adds the site to the trial one setting at a time, so that each fault has its place. Returns the values in canonical form. */
+function decideSite(
+  parsed: ParsedSite,
+  id: string,
+  gateway_ids: readonly string[],
+  trial: Trial,
+  refuse: Refuse,
+): Partial<SiteSpec> {
+  const update = (at: Range, settings: SiteChange) =>
+    attempt(at, refuse, () => atOnce(updateSite(trial, id, settings, trial.context)));
+  atOnce(trial.add([{ type: 'site.created', entity: id, data: { name: '' } }]));
+  const values = SITE_SETTINGS.flatMap(({ field }) => {
+    if (field === 'gateways' && gateway_ids.length > 0)
+      update((parsed.gateways ?? parsed.name).at, { gateway_ids });
     const placed = field === 'gateways' ? undefined : parsed[field];
-    const values =
-      placed &&
-      attempt(placed.at, refuse, () => valuesAfter(views, site, { [field]: placed.value }, site.hub));
-    if (values && field !== 'gateways') site = { ...site, [field]: values[field] };
-    if (values?.mapped_networks?.length) site = { ...site, mapped_networks: values.mapped_networks };
-  }
-  return site;
+    // A hub needs no network, also while it has no gateway.
+    if (field === 'networks' && parsed.hub?.value && parsed.networks?.value.length === 0) return [];
+    if (placed === undefined || !update(placed.at, { [field]: placed.value })) return [];
+    // The view omits a default.
+    return [[field, trial.views.sites().get(id)?.[field] ?? placed.value]];
+  });
+  const { mapped_networks } = trial.views.sites().get(id) ?? {};
+  return { ...Object.fromEntries(values), ...(mapped_networks && { mapped_networks }) };
 }
 
+/** Returns those that are peers of the file. */
 function checkGateways(
   { name, gateways }: ParsedSite,
   peers: ReadonlyMap<string, ParsedPeer>,
-  views: Views,
   refuse: Refuse,
 ): readonly string[] {
   const { value, at } = gateways ?? { value: name.value === '' ? [] : [name.value], at: name.at };
@@ -172,38 +132,40 @@ function checkGateways(
         `'${gateway}' is a gateway, and has the networks of site '${name.value}'; remove its client_networks`,
       );
   }
-  const distinct = [...new Set(value)] as PeerId[];
-  const site = views.sites().get(name.value) as SiteView;
-  if (value.length > 0 && value.every((one) => peers.has(one)))
-    attempt(at, refuse, () => gatewayEvents(views, site, distinct, site.networks));
-  return distinct;
+  return [...new Set(value)].filter((one) => peers.has(one));
 }
 
-function checkSecondPaths(sites: readonly ParsedSite[], views: Views, refuse: Refuse): void {
+function checkSecondPaths(sites: readonly ParsedSite[], trial: Trial, refuse: Refuse): void {
   const standbys = new Map<string, string>();
-  const names = sites.map(({ name }) => name.value);
-  for (const { name, standby_hub, links } of sites) {
+  const names = new Set(sites.map(({ name }) => name.value));
+  for (const [at, { name, standby_hub, links }] of sites.entries()) {
     const stated = standby_hub?.value ? standby_hub : links?.value.length ? links : undefined;
-    if (stated === undefined || names.includes('')) continue;
-    if (views.sites().layout === undefined) {
+    if (stated === undefined || names.has('')) continue;
+    if (trial.views.sites().layout === undefined) {
       refuse(stated.at, `${stated === links ? 'links' : 'standby_hub'} needs a site with 'hub: true'`);
       continue;
     }
     if (standby_hub?.value) {
       const twice = (first: string) => `site '${first}' is already the standby hub; a cluster has only one`;
       refuseTwice(standbys, 'standby', name.value, standby_hub.at, twice, refuse);
-      attempt(standby_hub.at, refuse, () => atOnce(setStandbyHub(transactionOn(views), name.value)));
+      attempt(standby_hub.at, refuse, () => atOnce(setStandbyHub(trial, idAt(at))));
     }
     if (links === undefined) continue;
     for (const other of links.value)
-      if (names.includes(other))
-        attempt(links.at, refuse, () => atOnce(setLinks(transactionOn(views), [[name.value, other]])));
+      if (names.has(other))
+        attempt(links.at, refuse, () => atOnce(setLink(trial, [idAt(at), other], false, trial.context)));
       else
         refuse(
           links.at,
           () => `links names '${other}', which is not one of the sites.${didYouMean(other, names)}`,
         );
   }
+  const through = sites.find(
+    ({ hub, standby_hub, internet_through }) =>
+      internet_through?.value === 'hub' && (hub?.value || standby_hub?.value),
+  );
+  if (through?.internet_through)
+    attempt(through.internet_through.at, refuse, () => internetEvents(trial.base, trial.views));
 }
 
 function checkOverlaps(

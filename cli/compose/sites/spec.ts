@@ -1,4 +1,4 @@
-/** Presents the sites of cluster.yaml to the agent's rules in projections/sites, so that a plan has an effect before its peers have joined. Pure. */
+/** Presents the sites of cluster.yaml to the agent's rules in projections/sites, so that a plan can name the connections of peers that have yet to join. Pure. */
 
 import {
   connectionName,
@@ -12,6 +12,7 @@ import { layoutAmong, linkedWith } from '../../../projections/sites/layout.ts';
 import { matchesAmong } from '../../../projections/sites/matches.ts';
 import { overlapsAmong, ownedNetworks } from '../../../projections/sites/ownership.ts';
 import { connectionsAmong, isToInternet, relaysOf } from '../../../projections/sites/table.ts';
+import { sitesView } from '../../../projections/sites/view.ts';
 import type { Connection, SiteLayout, SitesView } from '../../../projections/views.ts';
 import type { Cidr, PeerId, SiteId } from '../../../src/vocabulary/brand.ts';
 import { isNarrowed } from '../../../src/vocabulary/net/route-choice.ts';
@@ -49,16 +50,7 @@ export function viewOf(sites: readonly SiteSpec[]): SitesView {
       networks: networks as readonly Cidr[],
     }),
   );
-  const byName = new Map(all.map((site) => [site.name as string | undefined, site]));
-  return {
-    all,
-    blocked: [],
-    layout: layoutOf(sites),
-    hasTable: true,
-    get: (name) => byName.get(name),
-    nameOf: (name) => name,
-    hasHad: () => false,
-  };
+  return sitesView(all, { layout: layoutOf(sites), hasTable: true }, []);
 }
 
 /** The part of the layout that a site holds. */

@@ -1,15 +1,43 @@
-import type { Static } from 'typebox';
+import { Type } from 'typebox';
 import type { Log } from '../../../events/log/contract.ts';
 import type { Views } from '../../../projections/views.ts';
+import { changeOf } from '../../commands/change-body.ts';
 import { type Change, decideChanges } from '../../commands/changes.ts';
-import type { RouteName } from '../../commands/routes.ts';
+import { planning } from '../../commands/plan.ts';
+import { covers } from '../../commands/scopes.ts';
 import { inSlices, mapping } from '../../scheduling/slices.ts';
-import type { PeerId, Position, ServiceId } from '../../vocabulary/brand.ts';
-import { type ApiContext, type App, readingCommand } from '../context.ts';
-import { type Change as ChangeSchema, ChangesBody } from '../schemas/changes.ts';
+import type { Position, ServiceId } from '../../vocabulary/brand.ts';
+import { lackingScope } from '../auth/gatekeeper.ts';
+import { type ApiContext, type App, actorOf, readingCommand } from '../context.ts';
+import { clientGone } from '../http/client-gone.ts';
+import { ChangesBody, PlanBody } from '../schemas/changes.ts';
+import { strict } from '../schemas/fields.ts';
+import { Networks, networksIn } from './dry-run.ts';
 
-/** `POST /v1/changes`: several changes in one transaction, as `compose apply` makes them. */
-export function changeEndpoints(app: App, { executor, log, views }: ApiContext): void {
+/** A compose file has up to 8 MiB, and its routes take up to three times as much in JSON. */
+const PLAN_BYTES = 24 * 1_048_576;
+
+/** Several changes in one transaction, as `compose` plans and makes them. */
+export function changeEndpoints(app: App, context: ApiContext): void {
+  const { executor, log, views } = context;
+  const querystring = Type.Object({ networks: Type.Optional(Networks) }, strict);
+  // A plan takes no turn among the writers, so it delays no failover. A change that arrives meanwhile can outdate it, as a later one can.
+  app.post(
+    '/v1/plan',
+    { bodyLimit: PLAN_BYTES, schema: { querystring, body: PlanBody } },
+    (request, reply) => {
+      const { caller, body } = request;
+      if (!covers(caller.scopes, 'peers.read')) throw lackingScope(caller, 'peers.read');
+      const host = {
+        now: context.clock.now(),
+        actor: actorOf(caller),
+        localPeer: context.identity.peerId,
+        networks: context.networks(),
+      };
+      return inSlices(planning(views, body, host, networksIn(request, context)), clientGone(reply));
+    },
+  );
+
   app.post('/v1/changes', { schema: { body: ChangesBody } }, async (request, reply) => {
     const command = await inSlices(readingCommand(request));
     const { events } = await executor.executeInSlices(command, function* (now, at) {
@@ -53,43 +81,4 @@ function asListed(
   const wasKnown = (entity: string) =>
     log.read({ entity, until: taken?.position ?? (0 as Position), limit: 1 }).length > 0;
   return keys.every(wasKnown) ? { ...change, number: holder } : change;
-}
-
-/** The schema has checked the shape of the ids. */
-function changeOf(body: Static<typeof ChangeSchema>): Change {
-  switch (body.kind) {
-    case 'create_site':
-      return { kind: body.kind, settings: body };
-    case 'update_site':
-      return { kind: body.kind, id: body.id, settings: body };
-    case 'connect_sites':
-      return { kind: body.kind, settings: body };
-    case 'add_access_rule':
-      return { kind: body.kind, settings: body };
-    case 'delete_access_rule':
-    case 'delete_site':
-      return body;
-    case 'update_peer': {
-      const { kind, id, ...settings } = body;
-      return { kind, id: id as PeerId, settings };
-    }
-    case 'create_service': {
-      const { kind, routes = [], connects_sites = false, ...settings } = body;
-      return { kind, settings, routes, connects_sites };
-    }
-    case 'update_service': {
-      const { kind, id, ...settings } = body;
-      return { kind, id: id as ServiceId, settings };
-    }
-    case 'delete_service':
-      return { kind: body.kind, id: body.id as ServiceId };
-    case 'add_routes':
-      return { kind: body.kind, service: body.service_id as ServiceId, routes: body.routes };
-    case 'update_route': {
-      const { kind, service_id, id, ...settings } = body;
-      return { kind, service: service_id as ServiceId, number: id as RouteName, settings };
-    }
-    case 'delete_route':
-      return { kind: body.kind, service: body.service_id as ServiceId, number: body.id as RouteName };
-  }
 }

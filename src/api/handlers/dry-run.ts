@@ -1,7 +1,6 @@
 /** The twin of a change under `/v1/dry-run`. It runs the change's own handler, which the executor ends before the append. */
 import type { FastifyRequest, RouteOptions } from 'fastify';
 import { Type } from 'typebox';
-import { effectOf } from '../../../projections/effect/effect.ts';
 import { withoutPeerNames } from '../../../projections/effect/routing.ts';
 import { DryRun } from '../../commands/dry-run.ts';
 import { covers } from '../../commands/scopes.ts';
@@ -13,15 +12,15 @@ import type { ApiContext } from '../context.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { strict } from '../schemas/fields.ts';
 
-const Networks = Type.String({
+export const Networks = Type.String({
   maxLength: MAX_NETWORKS_LENGTH,
   description:
     "Other hosts' own networks, from their `/v1/networks`: `PEER_ID CIDR LEADS_TO...` for each, separated by commas.",
 });
 
-function networksIn({ query }: FastifyRequest) {
+export function networksIn({ query }: FastifyRequest, context: ApiContext) {
   const networks = parseNetworks((query as { networks?: string }).networks ?? '');
-  if (networks !== undefined) return networks;
+  if (networks !== undefined) return networks.set(context.identity.peerId, context.networks());
   const message = 'must list PEER_ID CIDR for each network, separated by commas';
   throw new ArcticError('INVALID_REQUEST', `networks ${message}.`, [
     { pointer: 'querystring/networks', message },
@@ -39,15 +38,14 @@ export function dryRunRoute(route: RouteOptions, context: ApiContext): RouteOpti
     async handler(request, reply) {
       const { caller } = request;
       if (!covers(caller.scopes, 'services.read')) throw lackingScope(caller, 'services.read');
-      const networks = networksIn(request).set(context.identity.peerId, context.networks());
+      const networks = networksIn(request, context);
       try {
         await handler.call(request.server, request, reply);
       } catch (error) {
         if (!(error instanceof DryRun)) throw error;
         // A limited member has the names in its own log.
         const seesPeers = caller.site !== undefined || covers(caller.scopes, 'peers.read');
-        const shown = seesPeers ? (state: DryRun['before']) => state : withoutPeerNames;
-        const effect = effectOf(shown(error.before), shown(error.after), networks);
+        const effect = error.effect(networks, seesPeers ? undefined : withoutPeerNames);
         const { count, services } = error;
         return { dry_run: true, count, services, effect: await inSlices(effect, clientGone(reply)) };
       }

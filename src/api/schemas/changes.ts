@@ -1,6 +1,7 @@
-import { type TProperties, Type } from 'typebox';
+import { type Static, type TProperties, Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { AccessRuleBody, AccessRuleName } from './access.ts';
+import { Effect } from './effect.ts';
 import { strict } from './fields.ts';
 import { UpdatePeerBody } from './peers.ts';
 import { NewRoutes, RouteName, UpdateRouteBody } from './routes.ts';
@@ -24,7 +25,13 @@ export const Change = Type.Union([
   }),
   changeOf('update_service', { id: ServiceIdField, ...UpdateServiceBody.properties }),
   changeOf('delete_service', { id: ServiceIdField }),
-  changeOf('add_routes', { service_id: ServiceIdField, routes: NewRoutes }),
+  changeOf('add_routes', {
+    service_id: Type.String({
+      ...NameField,
+      description: 'The ID, or the name of a service that an earlier change creates.',
+    }),
+    routes: NewRoutes,
+  }),
   changeOf('update_route', { service_id: ServiceIdField, id: RouteName, ...UpdateRouteBody.properties }),
   changeOf('delete_route', { service_id: ServiceIdField, id: RouteName }),
   changeOf('create_site', SiteSettings),
@@ -34,6 +41,7 @@ export const Change = Type.Union([
   changeOf('add_access_rule', AccessRuleBody.properties),
   changeOf('delete_access_rule', { id: AccessRuleName }),
 ]);
+export type ChangeBody = Static<typeof Change>;
 export const ChangesBody = Type.Object(
   {
     changes: Type.Array(Change, { minItems: 1, maxItems: 10_000 }),
@@ -56,3 +64,34 @@ export const ChangesAnswer = Type.Object(
   },
   strict,
 );
+export const PlanBody = Type.Object(
+  {
+    ...ChangesBody.properties,
+    changes: Type.Array(Change, { maxItems: 200_000 }),
+    joining: Type.Optional(
+      Type.Array(Type.Object({ id: PeerIdField, name: NameField }, strict), {
+        maxItems: 10_000,
+        description:
+          'Hosts that will join first, as full members. Choose an unused ID for each, by which the changes name it.',
+      }),
+    ),
+  },
+  strict,
+);
+export type PlanBody = Static<typeof PlanBody>;
+export const PlanAnswer = Type.Object(
+  {
+    effect: Type.Optional(Effect),
+    refusal: Type.Optional(
+      Type.Object(
+        { code: Type.String(), message: Type.String() },
+        {
+          ...strict,
+          description: 'Why the agent would refuse the changes. There is no effect then.',
+        },
+      ),
+    ),
+  },
+  strict,
+);
+export type PlanAnswer = Static<typeof PlanAnswer>;

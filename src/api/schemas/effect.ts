@@ -127,6 +127,11 @@ export const Effect = Type.Unsafe<EffectData>(
         ),
         { description: 'The kinds of change that affect only traffic between sites.' },
       ),
+      omitted_gateways: Type.Optional(
+        count(
+          'Gateways of new branches whose own traffic is neither counted nor listed. None of it was encrypted before.',
+        ),
+      ),
       unknown_networks: Type.Array(Named, {
         description: 'Hosts whose local networks are unknown. The analysis assumes that they have none.',
       }),

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { BundleSeal } from '../../audit/bundle.ts';
 import { dryRunPath } from '../../vocabulary/dry-run.ts';
 import { AccessLog, AccessRule, AccessRules, AccessRulesUsage, AddedAccessRule } from './access.ts';
-import { ChangesAnswer } from './changes.ts';
+import { ChangesAnswer, PlanAnswer } from './changes.ts';
 import {
   ClusterIdentity,
   ClusterStatus,
@@ -556,6 +556,14 @@ export const OPERATIONS = {
     summary: 'Apply several changes in one transaction',
     scope: 'admin',
     answers: { 200: ChangesAnswer },
+  },
+  'POST /v1/plan': {
+    id: 'planChanges',
+    lane: 'preview',
+    summary: 'Check any number of changes, and show their effect on traffic. Also needs peers.read',
+    scope: 'services.read',
+    transient: true,
+    answers: { 200: PlanAnswer },
   },
   'GET /v1/credentials': {
     id: 'listCredentials',

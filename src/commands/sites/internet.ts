@@ -8,7 +8,7 @@ import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import { invalid } from './lookup.ts';
 
 /** Why a hub or a standby cannot have the setting. */
-export const hubRefusal = (name: string, isStandby: boolean) =>
+const hubRefusal = (name: string, isStandby: boolean) =>
   invalid(
     '/internet_through',
     isStandby

@@ -6,9 +6,7 @@ export const invalid = (pointer: string, message: string) =>
 
 /** By id or name, so that a change can name a site that an earlier change of its transaction creates. */
 export const findSite = (views: Pick<Views, 'sites'>, named: string): SiteView | undefined =>
-  views.sites().get(named) ??
-  views.sites().all.find(({ name }) => name === named) ??
-  views.sites().all.find(({ name }) => name.normalize() === named.normalize());
+  views.sites().get(named) ?? views.sites().named(named);
 
 export function requireSite(views: Views, named: string): SiteView {
   const site = findSite(views, named);

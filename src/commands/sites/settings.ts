@@ -1,4 +1,4 @@
-/** Checks the settings of a site, for the agent's decisions and for `compose validate`. */
+/** Checks the settings of a site. */
 
 import { isId } from '../../../events/text/describe.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';

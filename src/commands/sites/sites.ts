@@ -92,9 +92,8 @@ export function* updateSite(
   requireChangeable(views, context);
   const site = requireSite(views, named);
   const taken = requireClientNetworks(settings.take_networks ?? [], '/take_networks');
-  const moved = views
-    .sites()
-    .all.flatMap((one) => (taken.length > 0 ? spelledNetworks(one) : []))
+  const moved = (taken.length > 0 ? views.sites().all : [])
+    .flatMap((one) => spelledNetworks(one))
     .filter((item) => taken.includes(seenPart(item)));
   for (const cidr of taken) yield* giveUp(transaction, cidr, site, context);
   const change = {

@@ -95,7 +95,7 @@ function sitesText(between: BetweenSites | undefined): string {
 
 /** The notes below the list: on standby uplinks, on the changes that are not shown, and on a search that was ended. */
 export function restLines(
-  { counts, complete, between_sites = [] }: Effect,
+  { counts, complete, between_sites = [], omitted_gateways }: Effect,
   shown: readonly FateChange[],
 ): readonly string[] {
   const rest = Object.entries(EFFECT_WORDS).flatMap(([kind, word]) => {
@@ -105,5 +105,10 @@ export function restLines(
       : [];
   });
   const ended = complete ? [] : ['The list is incomplete, because too many routes overlap.'];
-  return [...rest, ...ended, ...standbyLines(shown)];
+  const omitted = omitted_gateways
+    ? [
+        `The traffic from ${omitted_gateways} more new gateway${omitted_gateways === 1 ? '' : 's'} is not counted. None of it was encrypted before.`,
+      ]
+    : [];
+  return [...rest, ...omitted, ...ended, ...standbyLines(shown)];
 }

@@ -45,7 +45,10 @@ t.test('--no-standby brings reject, and excludes direct', async (t) => {
     () => update({ use_standby: false, on_failure: 'direct' })(withWeb()),
     () => update({ on_failure: 'direct' })(withWeb(NO_STANDBY)),
   ])
-    t.match(answerTo(decide), /^on_failure cannot be 'direct' with --no-standby, because .* --standby\.$/);
+    t.match(
+      answerTo(decide),
+      /^on_failure cannot be 'direct' for a service that avoids standby uplinks, because .* allow standby uplinks\.$/,
+    );
   const undone = { use_standby: true, on_failure: 'direct' } as const;
   t.strictSame(written(update(undone)(withWeb(NO_STANDBY))), undone);
 });

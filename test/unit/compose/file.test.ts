@@ -49,7 +49,10 @@ services:
   - { name: web, source_peer: a, target_peer: b, interface: { enabled: true }, use_standby: false${more} }
 `;
   t.strictSame(readSpec('a.yaml', file(''), {}), readSpec('a.yaml', file(', on_failure: reject'), {}));
-  t.match(faultOf(file(', on_failure: direct'))?.message, /cannot be 'direct' with 'use_standby: false'/);
+  t.match(
+    faultOf(file(', on_failure: direct'))?.message,
+    /on_failure cannot be 'direct' for a service that avoids standby/,
+  );
 });
 
 t.test('every fault is named with file, line, column and a caret', async (t) => {

@@ -400,8 +400,9 @@ services:
     target_peer: hq
     routes:
       - { dest_site: pariss }
-      - { dest_site: hq, dest_cidr: 10.0.0.0/24, source_site: all }
+      - { dest_site: hq, dest_cidr: 10.0.0.0/24 }
       - { source_cidr: 10.0.0.0/24, dest_site: null }
+      - { dest_site: hq, source_site: all }
 `,
   );
   const { code, stdout } = await home.run(['compose', 'validate', file, '--json']);

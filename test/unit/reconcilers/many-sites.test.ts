@@ -132,8 +132,10 @@ t.test('the preview of a change to networks is that of all routes', async (t) =>
     const { before, after } = atOnce(dryRunOf(hub.views, change));
     const staged = stageViews(hub.views);
     atOnce(staged.staging(change));
-    const all = routingWithBlocked(hub.views);
-    const whole = atOnce(effectOf(all, stillProtected(all, routingWithBlocked(staged.views)), new Map()));
+    const all = atOnce(routingWithBlocked(hub.views));
+    const whole = atOnce(
+      effectOf(all, stillProtected(all, atOnce(routingWithBlocked(staged.views))), new Map()),
+    );
     const near = atOnce(effectOf(before, after, new Map()));
     t.ok(whole.changes.length > 0);
     t.strictSame([near.counts, near.changes], [whole.counts, whole.changes], networks.join());
