@@ -62,6 +62,7 @@ function seenRoutes(
     if (destination === undefined || copies.has(destination) || oif === undefined || oif === LOOPBACK)
       continue;
     // The kernel would resolve the seen address of a neighbor for which it has learned an MTU. With the lock, it fragments.
+    // IPv6 ignores the lock, so the guard translates its neighbor discovery.
     const options = metrics ?? (family === 'ipv4' && gateway === undefined ? MTU_LOCK : undefined);
     copies.set(destination, {
       ...{ family, table: MAIN_TABLE, type: 'unicast', destination, oif, metric: METRIC },

@@ -182,6 +182,8 @@ export const TIMED_SETS = {
   denied: ['guard', 10 * SECOND, 'access_refuse', 'agent'],
   /** A host in a mapped network, and a client that reaches it directly. TCP's keepalives come every two hours. */
   direct_pairs: ['guard', 3 * HOUR, 'unmap', 'map_client', MAX_FLOWS],
+  /** The seen IPv6 addresses that this host is resolving. The kernel repeats a solicitation each second. */
+  solicited: ['guard', 2 * SECOND, 'map_advertisement map_solicitation', 'map_advertisement'],
   /** Counts of the packets to networks that have left a site. */
   blocked: ['guard', 10 * MINUTE, 'drop_protected refuse_protected', 'agent', 256],
 

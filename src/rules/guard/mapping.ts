@@ -13,6 +13,7 @@ import type { IpFamily, NftChain, NftExpression, NftRule, NftSet } from '../../k
 import {
   bitwise,
   compare,
+  deleteFromSet,
   goTo,
   hostWord,
   jumpTo,
@@ -20,8 +21,10 @@ import {
   loadPayload,
   lookupSet,
   maskBytes,
+  maskRegister,
   matchFamily,
   matchInputInterface,
+  matchL4Protocol,
   matchLocalDestination,
   matchOutputInterface,
   renewInSet,
@@ -35,6 +38,7 @@ import { DEVICES } from '../shared/devices.ts';
 import { networkSets } from '../shared/network-sets.ts';
 import {
   accept,
+  IPPROTO_ICMPV6,
   isOriginal,
   isReply,
   matchLoopback,
@@ -63,6 +67,8 @@ type Network = DesiredMapping['networks'][number];
 const CHECKSUM = { ipv4: 10, icmp: 2 } as const;
 /** The register behind an address. */
 const SPARE = 4;
+/** The types 135 and 136 (RFC 4861). */
+const [SOLICITATION, ADVERTISEMENT] = ['87', '88'];
 
 const drop = verdict('drop');
 const fromTunnel = matchInputInterface(DEVICES);
@@ -100,14 +106,24 @@ function withQuotedChecksum(write: readonly NftExpression[]): readonly NftExpres
   ];
 }
 
+/** Gives the address in the register the prefix of `to`. */
+function replacePrefix(to: Cidr): NftExpression {
+  const mask = maskBytes(prefixLength(to), ADDRESSES[familyOf(to)].length);
+  return bitwise(
+    Buffer.from(mask, 'hex')
+      .map((byte) => ~byte)
+      .toHex(),
+    addressHex(to),
+  );
+}
+
 /** Replaces the prefix of an address that lies in `from`. */
 function translate(side: Side, from: Cidr, to: Cidr, isQuote = false): readonly NftExpression[] {
   const family = familyOf(to);
   const { length, ...offsets } = ADDRESSES[family];
-  const hostBits = Buffer.from(maskBytes(prefixLength(to), length), 'hex').map((byte) => ~byte);
   const write = [
     loadAddress(family, side, isQuote ? 'quote' : 'packet'),
-    bitwise(hostBits.toHex(), addressHex(to)),
+    replacePrefix(to),
     isQuote
       ? storePayload('transport', ICMP_HEADER + offsets[side === 'source' ? 'dest' : 'source'], length, {
           offset: CHECKSUM.icmp,
@@ -170,6 +186,62 @@ function directPairs(networks: readonly Network[]) {
     pass: families.map((family) =>
       rule(`to a direct client, ${family}`, ...key(family, 'packet'), lookupSet(setOf(family).name), accept),
     ),
+  };
+}
+
+/**
+ * Once the kernel has learned a smaller MTU for a host on its IPv6 link, it resolves that host's seen address, and no lock on the route
+ * prevents that. So a solicitation for a seen address asks for the real one, and the next advertisement of that address answers it.
+ */
+function neighborDiscovery(networks: readonly Network[]) {
+  const some = networks.filter(({ real }) => familyOf(real) === 'ipv6');
+  if (some.length === 0) return { sets: [], chains: [], sent: [], received: [] };
+  const set = timedSet('solicited', 'ipv6', ['ipv6_addr']);
+  const { length, dest } = ADDRESSES.ipv6;
+  const loadTarget = loadPayload('transport', ICMP_HEADER, length);
+  const storeTarget = storePayload('transport', ICMP_HEADER, length, { offset: CHECKSUM.icmp });
+  const ifTarget = (cidr: Cidr) => [
+    ...[loadTarget, maskRegister(maskBytes(prefixLength(cidr), length)), compare('==', addressHex(cidr))],
+    loadTarget,
+  ];
+  const ifType = (type: string) => [
+    ...matchL4Protocol(IPPROTO_ICMPV6),
+    ...matchFamily('ipv6'),
+    loadPayload('transport', 0, 1),
+    compare('==', type),
+  ];
+  // A solicited-node group ends in the last three bytes of the target, which a prefix longer than 104 bits changes.
+  const regroup = [
+    ...[loadPayload('network', dest, 1), compare('==', 'ff')],
+    ...[loadPayload('transport', ICMP_HEADER + length - 4, 4), bitwise('00ffffff', 'ff000000')],
+    storePayload('network', dest + length - 4, 4, { isInPseudoHeader: true }),
+  ];
+  const solicit = ({ real, seen }: Network) =>
+    rule(
+      `for ${seen}`,
+      ...ifTarget(seen),
+      renewInSet(set.name),
+      replacePrefix(real),
+      storeTarget,
+      ...regroup,
+    );
+  const advertise = ({ real, seen }: Network) =>
+    rule(
+      `of ${real}`,
+      ...ifTarget(real),
+      replacePrefix(seen),
+      lookupSet(set.name),
+      deleteFromSet(set.name),
+      storeTarget,
+    );
+  return {
+    sets: [set],
+    chains: [
+      { name: 'map_solicitation', rules: some.map(solicit) },
+      { name: 'map_advertisement', rules: some.map(advertise) },
+    ],
+    sent: [rule('a neighbor solicitation', ...ifType(SOLICITATION), jumpTo('map_solicitation'))],
+    received: [rule('a neighbor advertisement', ...ifType(ADVERTISEMENT), jumpTo('map_advertisement'))],
   };
 }
 
@@ -252,6 +324,7 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
   const hidden = networks.filter(({ viewers }) => viewers === undefined);
   const seconds = networks.filter((one) => !hidden.includes(one)).map(secondPrefix);
   const client = clientChains(hidden, mapping.clients, classes);
+  const neighbors = neighborDiscovery(networks);
   const each = (
     some: readonly Network[],
     side: Side,
@@ -269,6 +342,7 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
       rules: [
         rule('out of a tunnel', ...fromTunnel, goTo('map_arrival')),
         rule('loopback', ...matchLoopback('=='), accept),
+        ...neighbors.received,
         ...each(hidden, 'source', 'real', goTo('map_client')),
         ...seconds.flatMap(({ packets }) => packets),
         ...ifError(networks, goTo('map_error')),
@@ -300,7 +374,10 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
         ...each(hidden, 'source', 'seen', goTo('unmap_source')),
       ],
     }),
-    { ...hooked('guard', 'map_out'), rules: each(networks, 'dest', 'seen', goTo('map_leaving')) },
+    {
+      ...hooked('guard', 'map_out'),
+      rules: [...neighbors.sent, ...each(networks, 'dest', 'seen', goTo('map_leaving'))],
+    },
     {
       name: 'map_leaving',
       rules: [
@@ -322,7 +399,8 @@ export function compileMapping({ mapping, classes }: DesiredFirewall): {
     },
     ...translation('map_dest', 'dest', networks, 'real'),
     ...client.chains,
+    ...neighbors.chains,
     ...seconds.flatMap((one) => one.chains),
   ];
-  return { chains, sets: [...client.sets, ...seconds.flatMap(({ sets }) => sets)] };
+  return { chains, sets: [...client.sets, ...neighbors.sets, ...seconds.flatMap(({ sets }) => sets)] };
 }

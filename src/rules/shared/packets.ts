@@ -252,7 +252,7 @@ export const cameDirectly: NftRule = {
 
 /** Broadcast and anycast lie between. */
 const RTN = { local: 2, multicast: 5 } as const;
-const IPPROTO_ICMPV6 = 58;
+export const IPPROTO_ICMPV6 = 58;
 /** Router and neighbour solicitation and advertisement, redirect (RFC 4861): 133 to 137. */
 const FIRST_NEIGHBOUR = '85';
 const LAST_NEIGHBOUR = '89';

@@ -40,6 +40,17 @@ t.test('other sites see a mapped network under its other prefix', { timeout: 300
     s.getsErrors(server, SEEN_FLOOR.at(2), 1_300),
   ]);
 
+  // The till answers for an address of the floor, so a host on the gateway's link has a smaller MTU. The gateway learns it first.
+  const [proxied, seenProxied] = [LAN, SEEN].map((lan) => lan.at(9)[1]);
+  await s.sh('floor', `ip address add ${proxied}/128 dev eth0`);
+  await s.sh(
+    till,
+    `ip route add ${proxied} via ${FLOOR.at(2)[1]}; sysctl -qw net.ipv6.conf.eth0.proxy_ndp=1 net.ipv6.neigh.eth0.proxy_delay=0; ip neighbor add proxy ${proxied} dev eth0`,
+  );
+  await s.serve('floor', [proxied]);
+  await s.getsErrors('shop', [seenProxied], 1_300);
+  await s.reaches(server, [seenProxied], HQ.at(2));
+
   await s.lab.restartAgent('shop', () =>
     Promise.all([s.misses(till, HQ.at(2)), s.misses(server, SEEN.at(2))]),
   );

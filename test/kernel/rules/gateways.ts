@@ -101,9 +101,12 @@ function withoutForwardRules(t) {
 
 /** The hub has mapped one network, gives another a second prefix, and has a route for the internet. */
 function withMappedNetworks(t) {
-  const host = offices([HERE, `${HERE}=10.201.9.0/24`, '192.168.1.0/24=10.201.1.0/24'], {
-    acme: [`${HERE}=${PARIS}`],
-  })(t);
+  const host = offices(
+    [HERE, `${HERE}=10.201.9.0/24`, '192.168.1.0/24=10.201.1.0/24', 'fd00:1::/64=fdc9:1::/64'],
+    {
+      acme: [`${HERE}=${PARIS}`],
+    },
+  )(t);
   host.change({
     kind: 'create_service',
     settings: {
