@@ -5,6 +5,11 @@
 
 /** A request on a new connection needs three turns and should be answered within 50 ms, garbage collection included. */
 const SLICE_MS = 5;
+/**
+ * On a busy thread a slice grows to this part of the turn's other work. With turns of 200 ms, as when hundreds of branches dial a
+ * starting hub, its rules would otherwise take minutes, and the branches would go on dialing.
+ */
+const BUSY = { share: 1 / 2, mostMs: 100 };
 
 /** A computation that yields wherever it may be interrupted, at least once a millisecond. */
 export type Work<Result = void> = Generator<void, Result, void>;
@@ -12,14 +17,22 @@ export type Work<Result = void> = Generator<void, Result, void>;
 const waiting: (() => void)[] = [];
 let sliceEnd: number | undefined;
 
-function currentSliceEnd(): number {
+/** The wait for a core is no work of this thread. */
+function cpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1_000;
+}
+
+function currentSliceEnd(ms = SLICE_MS): number {
   if (sliceEnd !== undefined) return sliceEnd;
+  const begun = cpuMs();
   setImmediate(() => {
     sliceEnd = undefined;
-    if (waiting.length > 0) currentSliceEnd();
+    if (waiting.length === 0) return;
+    currentSliceEnd(Math.min(Math.max(SLICE_MS, BUSY.share * (cpuMs() - begun - ms)), BUSY.mostMs));
     waiting.shift()?.();
   });
-  sliceEnd = performance.now() + SLICE_MS;
+  sliceEnd = performance.now() + ms;
   return sliceEnd;
 }
 
