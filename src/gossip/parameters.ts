@@ -37,6 +37,8 @@ export const HANDSHAKES_PENDING_PER_NETWORK = 16;
 
 /** Handshakes and first comparisons that one host has under way at once. */
 export const GREETINGS = 24;
+/** The same with the handshakes for which connections wait. After a hub's restart they wait for every peer. */
+export const HURRIED_GREETINGS = 2 * GREETINGS;
 
 /** Age at which a session is renewed, ms (SPEC section 9), and the extra the larger peer id waits for the smaller to do it. */
 export const RENEW_AFTER = 3_600_000;

@@ -128,8 +128,12 @@ async function secure({ knows, timeoutMs }: MarkedConnectorOptions, socket: Sock
     timeoutMs,
     host,
   );
-  const fingerprint = secured.getPeerX509Certificate()?.fingerprint256 ?? '';
-  if (knows === undefined || secured.authorized || knows(fingerprint)) return secured;
+  if (
+    knows === undefined ||
+    secured.authorized ||
+    knows(secured.getPeerX509Certificate()?.fingerprint256 ?? '')
+  )
+    return secured;
   secured.destroy();
   throw Object.assign(
     new Error(

@@ -11,6 +11,7 @@ import {
   HANDSHAKE_PAUSES,
   HANDSHAKE_PENDING,
   HANDSHAKE_TRIES,
+  HURRIED_GREETINGS,
   HURRIED_PINGS,
   HURRY_EVERY,
   PROBING_TIMEOUTS,
@@ -261,7 +262,9 @@ export function createMembership(
   const isForgotten = (link: Link): boolean =>
     link.reason?.code === 'unknown_peer' && link.tries >= UNKNOWN_TRIES;
 
+  const shaking = new Set<Link>();
   const shake = (link: Link, done: () => void): void => {
+    shaking.add(link);
     const intent = isForgotten(link) ? 'join' : 'member';
     link.shaking = true;
     link.awaitedAt ??= clock.monotonic();
@@ -272,6 +275,7 @@ export function createMembership(
         (result) => {
           if (!settle(result.ok ? undefined : result.failure.reason)) return;
           link.shaking = false;
+          shaking.delete(link);
           link.refused = !result.ok && (!result.failure.retry || result.failure.unknown === true);
           link.attempted ||= !result.ok;
           if (!isPartner(viewOf(link)) && !deps.joining.has(link.peer)) return done();
@@ -397,6 +401,7 @@ export function createMembership(
     const now = clock.monotonic();
     if (link.heardAt !== undefined && now - link.heardAt < HURRY_EVERY) return true;
     if (isHurried(link) || link.shaking || link.refused || link.idleSince !== undefined) return false;
+    if (live(link) === undefined && shaking.size >= HURRIED_GREETINGS) return false;
     const tries = Object.assign(hurried.get(link) ?? { pings: 0 }, { at: now });
     hurried.set(link, tries);
     if (live(link) === undefined) shake(link, () => {});
