@@ -87,6 +87,7 @@ export async function measureConnected({
     }
     await traffic('begin');
     await answered(branches);
+    await hub.saveProfile(`first-${branches}`);
     await traffic('pause');
     await hub.settle(SETTLE_MS);
     await measureLoad('idle');

@@ -4,14 +4,16 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { createServer } from 'node:https';
+import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { createSigner } from '../../../../events/proof/ed25519.ts';
 import { peerIdOf } from '../../../../events/proof/peer-id.ts';
 import type { Views } from '../../../../projections/views.ts';
 import { watchBusyPeers } from '../../../../src/agent/busy-peers.ts';
 import { watchWaitingFlows } from '../../../../src/agent/waiting-flows.ts';
+import { sharePort } from '../../../../src/api/http/shared-port.ts';
 import { tlsOptionsOf } from '../../../../src/api/http/tls-options.ts';
-import { EMPTY_REPORT } from '../../../../src/api/state/own-report.ts';
+import { EMPTY_REPORT, type Report } from '../../../../src/api/state/own-report.ts';
 import { createTunnelEngine } from '../../../../src/engines/iptun/engine.ts';
 import { createTproxyEngine } from '../../../../src/engines/tproxy/engine.ts';
 import { createGossip, type GossipDeps } from '../../../../src/gossip/gossip.ts';
@@ -114,9 +116,9 @@ export async function startStandIn(shop: Shop, { log, views, digest, hubNetwork 
   gossip.serveReport({
     announced: () => ({ status: transport(), rates: [] }),
     textFor() {
-      const exits = { tcp: hub, tunnel: hub };
+      const exits = { tcp: hub, tunnel: hub, fallback: null };
       const services = [{ id: up.id, faults: [], exits, waits_for: null, transport: transport() }];
-      return JSON.stringify({ ...EMPTY_REPORT, services });
+      return JSON.stringify({ ...EMPTY_REPORT, services } satisfies Report);
     },
   });
   const server = createServer(
@@ -130,6 +132,9 @@ export async function startStandIn(shop: Shop, { log, views, digest, hubNetwork 
       response.writeHead(answer.status, answer.headers).end(answer.body);
     },
   );
+  sharePort(server, clock, 15_000);
+  server.on('connect', (request, socket: Socket, head) => gossip.held?.onConnect(request, socket, head));
+  gossip.held?.serveWith((socket) => server.emit('connection', socket));
   enter();
   server.listen(PORTS.api);
 
