@@ -103,6 +103,8 @@ async function filtersOf(source: OutlineSource, question: OutlineQuestion, roste
       )
       .map(({ id }) => id);
     const all = new Set<unknown>([...ids, ...services, ...members.flatMap(({ site_id }) => site_id ?? [])]);
+    for (const { entity, data } of log.read({ types: ['invitation.used'] }))
+      if ('peer_id' in data && ids.includes(data.peer_id ?? '')) all.add(entity);
     const own = [...new Set(members.flatMap(({ site_id }) => site_id ?? []))];
     for (const network of own.flatMap((id) => views.sites().get(id)?.networks ?? []))
       for (const key of await inSlices(rulesAbout(log, network, new Set(own)), signal)) all.add(key);

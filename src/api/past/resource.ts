@@ -144,7 +144,10 @@ export async function resourceHistory(past: PastContext, question: ResourceQuest
   const far = sides.flatMap(({ member, answer }, at) =>
     member.is_local || answer === undefined ? [] : { ...member, answer, isEntry: at < entries.length },
   );
-  const farEntries = far.filter(({ isEntry }) => isEntry);
+  // The record of a former member never learns of its departure.
+  const farEntries = far.filter(
+    ({ isEntry, peer_id }) => isEntry && isMember(views.peers.get(peer_id as PeerId)),
+  );
   const access = [
     ...own.access.filter(({ source_peer }) => !farEntries.some(({ name }) => name === source_peer)),
     ...farEntries.flatMap(({ name, answer }) =>

@@ -78,6 +78,16 @@ t.test('the life of a chain', (t) =>
       [0, 'sites close shop17 --yes'],
     );
     await shows([0, 'peers invitations'], [0, 'history']);
+    const { access } = await json('hq', 'history 10.91.1.2');
+    t.match(
+      access,
+      [{ source_peer: 'london', closed: { actor_name: String } }],
+      'a closed shop has no access',
+    );
+    t.strictSame(
+      access.filter(({ closed }) => !closed),
+      [],
+    );
     snapshot('sites/shops');
   }),
 );
