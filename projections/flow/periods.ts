@@ -20,7 +20,7 @@ export interface Outage {
   readonly closed?: readonly Direction[];
 }
 
-export interface FlowPeriod<Change> extends Pick<FlowFate, 'outcome' | 'text'> {
+export interface FlowPeriod<Change> extends Pick<FlowFate, 'outcome' | 'text' | 'bypasses'> {
   readonly from: number;
   /** The change that began the period. An outage has none. */
   readonly change: Change | null;
@@ -52,11 +52,11 @@ export function flowPeriods<Change>(
         (id, direction) => of(id).find(({ closed }) => closed?.includes(direction))?.text,
       );
       const why = ofSites === fate ? lasting.find(({ text, closed }) => text && !closed)?.text : undefined;
-      const { outcome, text } = why === undefined ? ofSites : cutOff(fate, why);
+      const { outcome, text, bypasses = false } = why === undefined ? ofSites : cutOff(fate, why);
       const last = periods.at(-1);
       // Several records of one outage begin a few seconds apart.
       if (last?.outcome === outcome && (last.text === text || outcome === 'down')) continue;
-      periods.push({ from, outcome, text, change: from === ms ? change : null });
+      periods.push({ from, outcome, text, bypasses, change: from === ms ? change : null });
     }
   }
   return periods;

@@ -34,7 +34,7 @@ function causesIn(events: readonly StoredEvent[], before: FlowFate | undefined, 
   return causes.length + others.length > 0 ? [...causes, ...others] : changes;
 }
 
-export async function flowHistory(past: PastContext, { traffic, masqueraded, ...range }: FlowQuestion) {
+export async function periodsOfFlow(past: PastContext, { traffic, masqueraded, ...range }: FlowQuestion) {
   const { log, views, networks, history } = past;
   const { collected, merged, isWhole } = await collectPast(past, { ...range, limit: 0 });
   const { since, until, roster, accounts } = collected;
@@ -83,14 +83,19 @@ export async function flowHistory(past: PastContext, { traffic, masqueraded, ...
       ...stretchOf(one),
     })),
   ];
-  const all = flowPeriods(edges, outages, span.last);
+  return { all: flowPeriods(edges, outages, span.last), collected, gateways, isWhole };
+}
+
+export async function flowHistory(past: PastContext, question: FlowQuestion) {
+  const { all, collected, gateways, isWhole } = await periodsOfFlow(past, question);
+  const { since, until } = collected;
   const shown = all.slice(-MAX_PERIODS);
   const periods = [];
-  for (const [at, { from, change, ...fate }] of shown.entries()) {
+  for (const [at, { from, change, outcome, text }] of shown.entries()) {
     const next = shown[at + 1];
     periods.push({
-      ...{ from: isoTime(from), until: next ? isoTime(next.from) : null, ...fate },
-      change: (change && (await inSlices(changeOf(past, change), history.signal))) ?? null,
+      ...{ from: isoTime(from), until: next ? isoTime(next.from) : null, outcome, text },
+      change: (change && (await inSlices(changeOf(past, change), past.history.signal))) ?? null,
     });
   }
   const sites = sitesOf(collected).filter(({ gateway_ids }) => gateway_ids.some((id) => gateways.has(id)));

@@ -25,6 +25,7 @@ import type { Moment as PastMoment } from '../../vocabulary/time/moment.ts';
 import { gravest, localLapse, type Period } from '../../vocabulary/time/period.ts';
 import type { Verdict } from '../../vocabulary/verdict.ts';
 import type { PastContext } from './context.ts';
+import { periodsOfFlow } from './flow.ts';
 
 export interface Flow {
   readonly traffic: Question;
@@ -56,11 +57,17 @@ export function* judge(host: PeerId, { traffic, via, facts }: Flow, state: Views
 
 const onlyEntryKnows = verdictFrom({ faults: [], exits: null });
 
+const verdictWhileDown = ({ text, bypasses }: Pick<FlowFate, 'text' | 'bypasses'>) => ({
+  ...verdictFor(bypasses ? 'direct' : 'refused', 'exit_down'),
+  text,
+});
+
 /** The verdict that the configuration alone gives, if any. */
-export function verdictOf({ outcome, text, bypasses }: FlowFate, isHere: boolean) {
+export function verdictOf(fate: FlowFate, isHere: boolean) {
+  const { outcome, text } = fate;
   if (outcome === 'denied') return { ...verdictFor('refused', 'no_route'), text };
   if (isHere) return undefined;
-  if (outcome === 'down') return { ...verdictFor(bypasses ? 'direct' : 'refused', 'exit_down'), text };
+  if (outcome === 'down') return verdictWhileDown(fate);
   return outcome === 'unrouted' ? UNROUTED : onlyEntryKnows;
 }
 
@@ -80,10 +87,10 @@ export function takenIn({ local }: Lookup) {
   return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
 }
 
-export async function flowAt(
-  { log, history, directory, now }: PastContext,
-  { at, ...present }: Flow & { readonly at: PastMoment },
-) {
+type FlowThen = Flow & { readonly at: PastMoment };
+
+/** As this host's own log has it. */
+async function recordedAt({ log, history, directory, now }: PastContext, { at, ...present }: FlowThen) {
   const { traffic } = present;
   const source = { log, history, nameOf: directory.nameOf };
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
@@ -123,4 +130,17 @@ export async function flowAt(
     period: period ? namedPeriod(log, directory.nameOf, period) : null,
     verdict: recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED,
   };
+}
+
+/** If the flow entered elsewhere, the members' records show whether a gateway on its way was down, as they do for `which --since`. */
+export async function flowAt(past: PastContext, asked: FlowThen) {
+  const own = await recordedAt(past, asked);
+  const { at, traffic, facts } = asked;
+  if (own.verdict !== onlyEntryKnows || !('last' in at)) return own;
+  const last = Math.min(at.last, past.now);
+  const range = { since: { first: last - 1, last: last - 1 }, until: { first: last, last } };
+  const then = (await periodsOfFlow(past, { traffic, masqueraded: facts.masqueraded, ...range })).all.at(-1);
+  if (then?.outcome !== 'down') return own;
+  const flow = { ...own.past.flow, outcome: then.outcome, text: then.text };
+  return { ...own, past: { ...own.past, flow }, verdict: verdictWhileDown(then) };
 }

@@ -69,6 +69,15 @@ for (const seed of seeds('1'))
             wrong.push(
               `${name} ${protocol}: '${text}' ${begin - first}-${end - first}, ${seen.fate} ${seen.from - first}-${seen.until - first}`,
             );
+          if (outcome === 'down' && workload.services[0].entry !== HUB) {
+            const { since: _, ...flow } = {
+              ...query,
+              at: new Date(Math.round((begin + end) / 2)).toISOString(),
+            };
+            const { past } = await call(cluster, HUB, 'GET', `/v1/which?${new URLSearchParams(flow)}`);
+            if (past.flow.outcome !== outcome)
+              wrong.push(`${name}: '${text}', but '${past.flow.text}' at ${flow.at}`);
+          }
           const isChange = at > 0 && [outcome, periods[at - 1].outcome].includes('denied');
           if (isChange && !(/access rule/.test(change?.text) && change.author.host === HUB))
             wrong.push(`${name}: '${text}' has no change`);
