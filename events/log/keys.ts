@@ -139,11 +139,20 @@ function namesOf({
   return (column) => (isSearched(column) ? `k.${column}` : `+k.${column}`);
 }
 
+/** Several lookups can share these, because an older end only makes the tail longer. */
+export const endsOf = (queries: RowQueries) => ({ tags: blocksEnd(queries), keys: keysEnd(queries) });
+
+/** The types of the events in a range. It reads each of them. */
+export const typesIn = (queries: RowQueries, low: number, high: number): ReadonlySet<unknown> =>
+  new Set(
+    queries.all(`SELECT ${row('type')} FROM events WHERE position > ? AND position <= ?`, low, high).flat(),
+  );
+
 /** The matching rows: by their tag as far as tags are written, then by their entries, then from the tail without entries. */
-export function lookUp(queries: RowQueries, lookup: Lookup): EventRow[] {
+export function lookUp(queries: RowQueries, lookup: Lookup, ends?: ReturnType<typeof endsOf>): EventRow[] {
   const { terms, tag, also = '', alsoValues = [], low = 0, high = Number.MAX_SAFE_INTEGER, limit } = lookup;
-  const tagged = tag === undefined ? 0 : blocksEnd(queries);
-  const listed = Math.max(tagged, keysEnd(queries));
+  const tagged = tag === undefined ? 0 : (ends?.tags ?? blocksEnd(queries));
+  const listed = Math.max(tagged, ends?.keys ?? keysEnd(queries));
   const joined = (table: string) => `${table} AS k CROSS JOIN events ON events.position = k.position WHERE`;
   const sources = [
     {

@@ -17,7 +17,16 @@ import type {
 } from './contract.ts';
 import { damaged } from './errors.ts';
 import { readHeads } from './heads.ts';
-import { countOf, countTypes, type KeyTerm, type Lookup, lookUp, originsOf } from './keys.ts';
+import {
+  countOf,
+  countTypes,
+  endsOf,
+  type KeyTerm,
+  type Lookup,
+  lookUp,
+  originsOf,
+  typesIn,
+} from './keys.ts';
 import type { RowQueries } from './row-queries.ts';
 import { COLUMNS, type EventRow, eventOf, isIntact } from './rows.ts';
 import { createTimes } from './times.ts';
@@ -236,9 +245,16 @@ function lookUpAny(
   const end = queries.get<[number | null]>('SELECT max(position) FROM events')?.[0] ?? 0;
   const range = { low: lookup.low ?? 0, high: Math.min(lookup.high ?? end, end) };
   let found: EventRow[] = [];
+  const ends = endsOf(queries);
+  // Each choice would otherwise read through the tail without entries.
+  const inTail = typesIn(queries, Math.max(range.low, ends.keys), range.high);
   for (const choice of choices) {
+    const type = choice.terms.find(([column]) => column === 'type')?.[2];
+    const high = type === undefined || inTail.has(type) ? range.high : Math.min(range.high, ends.keys);
+    const rows = lookUp(queries, { ...lookup, ...choice, low: range.low, high }, ends);
+    if (rows.length === 0) continue;
     found = found
-      .concat(lookUp(queries, { ...lookup, ...range, ...choice }))
+      .concat(rows)
       .sort(([a], [b]) => (lookup.reverse === true ? b - a : a - b))
       .slice(0, lookup.limit);
     // Once the page is full, the other choices can only add rows before its end.
