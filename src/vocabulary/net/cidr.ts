@@ -204,7 +204,9 @@ function parse(text: string, use: Use = 'network'): Parsed | { readonly fault: s
   const plain = parseIpv4(text);
   if (plain !== undefined) return plain;
   const [address = '', digits, more] = text.split(/\/| (?=\d+\.)/);
-  const isV4 = ipaddr.IPv4.isValidFourPartDecimal(address) && !/(^|\.)0\d/.test(address);
+  // The library tests an address by catching an error, which is slow.
+  const isV4 =
+    !address.includes(':') && ipaddr.IPv4.isValidFourPartDecimal(address) && !/(^|\.)0\d/.test(address);
   const isV6 = address.includes(':') && !address.includes('%') && ipaddr.IPv6.isValid(address);
   if (!isV4 && !isV6) return { fault: otherNotation(text) ?? `${JSON.stringify(text)} ${NO_CIDR}` };
   const family: Family = isV4 ? 'ipv4' : 'ipv6';
