@@ -11,7 +11,7 @@ import type { ClusterId, Hlc, PeerId, ServiceId } from '../vocabulary/brand.ts';
 import type { Effect, Fate, Named } from '../vocabulary/effect.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { changeOf } from './change-body.ts';
-import { decideChanges } from './changes.ts';
+import { type Change, decideChanges } from './changes.ts';
 import type { DecisionContext } from './decision.ts';
 import { dryRunOf } from './dry-run.ts';
 import { concluding } from './execute.ts';
@@ -95,13 +95,19 @@ function withoutDrawnIds(effect: Effect, views: Views): Effect {
   };
 }
 
+/** The caller has just listed the routes, so a number means the route that has it today, even if another one had it too. */
+function asListed(views: Views, change: Change): Change {
+  if (!('number' in change) || typeof change.number !== 'number') return change;
+  return { ...change, number: views.routes.byNumber(change.service, change.number)?.key ?? change.number };
+}
+
 export function* planning(present: Views, body: PlanBody, host: Host, networks: Networks): Work<PlanAnswer> {
   const views = withJoining(present, body.joining ?? []);
   const context = planContext(views, host);
   try {
     const decision = yield* decideChanges(
       views,
-      yield* mapping(body.changes, changeOf),
+      yield* mapping(body.changes, (one) => asListed(views, changeOf(one))),
       context,
       body.keep_services,
     );
