@@ -147,22 +147,25 @@ function findAround({ lossIndex }: Witnesses, loss: Loss): readonly Loss[] {
     .filter((one) => distance(one, onset) <= MAX_ONSET_MS && (holdsThen(one) || isNoticedLate(one)));
 }
 
-const lastAround = new WeakMap<
-  Witnesses,
-  Record<'around' | 'together', readonly Loss[]> & { times: string }
->();
+interface Around {
+  readonly times: string;
+  readonly around: readonly Loss[];
+  /** Those that may have the same cause. */
+  readonly together: readonly Loss[];
+  /** By member, how much they point to it. */
+  readonly scores: Map<string, number>;
+}
 
-/**
- * The losses at the time of this one, and those of them that may have the same cause. They depend only on its times, which a hub
- * shares between all the sites that it loses at once.
- */
-export function lossesAround(witnesses: Witnesses, loss: Loss) {
+const lastAround = new WeakMap<Witnesses, Around>();
+
+/** The losses at the time of this one. They depend only on its times, which are the same for all sites that a hub loses at once. */
+export function lossesAround(witnesses: Witnesses, loss: Loss): Around {
   const times = [loss.from, loss.until, loss.beganBy, loss.report.root.from].join();
   const known = lastAround.get(witnesses);
   if (known?.times === times) return known;
   const around = findAround(witnesses, loss);
   const together = around.filter((one) => coincide(one, loss) && !isOfDownPeer(witnesses, one));
-  const found = { times, around, together };
+  const found = { times, around, together, scores: new Map() };
   lastAround.set(witnesses, found);
   return found;
 }
@@ -185,7 +188,7 @@ export function isIsolated(
 /** The isolated end is at fault. Of two such ends, it is the one that lost more peers at once, and then the one that is gone. */
 export function blame(witnesses: Witnesses, loss: Loss): readonly string[] {
   const { answered, isGone } = witnesses;
-  const { around, together } = lossesAround(witnesses, loss);
+  const { around, together, scores } = lossesAround(witnesses, loss);
   const scoreOf = (member: string): number =>
     isGone(member, loss) || (answered(member, loss) && isIsolated(witnesses, member, loss, around))
       ? othersIn(together, member).size + (isGone(member, loss) ? 0.5 : 0)
@@ -193,7 +196,7 @@ export function blame(witnesses: Witnesses, loss: Loss): readonly string[] {
   // A peer that is alive and gave no account may be the isolated end just as well.
   const isOpen = loss.peers.some((peer) => !answered(peer, loss) && !isGone(peer, loss));
   const [first, second] = [...loss.peers, loss.host]
-    .map((member) => ({ member, score: scoreOf(member) }))
+    .map((member) => ({ member, score: scores.getOrInsertComputed(member, scoreOf) }))
     .sort((a, b) => b.score - a.score);
   // The other partners may have missed a brief outage, so the loss of one peer does not show which end failed.
   const isBrief = loss.beganBy !== undefined && endOf(loss) - startOf(loss) < PROMPT_MS;
