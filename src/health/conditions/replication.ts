@@ -4,6 +4,7 @@ import { lossText } from '../../../events/text/describe.ts';
 import { asFullMember, asOperator, asRoot, on, step } from '../../vocabulary/remedy.ts';
 import { MAX_SKEW_MS } from '../../vocabulary/time/hlc.ts';
 import type { Condition } from '../contract.ts';
+import type { Facts } from '../facts.ts';
 import { doctorOn, readLog, SYNC_CLOCK } from '../steps.ts';
 import { ofContacts, ofPeers, ofPeersWith } from './of-peers.ts';
 
@@ -16,16 +17,25 @@ const LOSS_NOTICE_MS = 7 * 86_400_000;
 
 const seconds = (ms: number): string => `${(Math.abs(ms) / 1000).toFixed(1)} s`;
 
-/** Either of the two clocks may be the wrong one. */
-const clockDiffers = (limitMs: number, effect: string) =>
-  ofPeers(({ name, clockSkewMs }) =>
-    clockSkewMs === null || Math.abs(clockSkewMs) <= limitMs
-      ? undefined
-      : {
-          text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's. ${effect}`,
-          steps: [SYNC_CLOCK, on(name, { ...SYNC_CLOCK, text: 'Do the same for the peer.' })],
-        },
-  );
+/** A majority of the clocks shows which one is wrong. Without one, it may be either. */
+const clockDiffers = (limitMs: number, effect: string) => (facts: Facts) => {
+  const known = facts.peers?.flatMap(({ clockSkewMs }) => clockSkewMs ?? []) ?? [];
+  const isMajority = (skewMs: number): boolean =>
+    2 * [0, ...known].filter((one) => Math.abs(one - skewMs) <= limitMs).length > known.length + 1;
+  const isOwnRight = isMajority(0);
+  return ofPeers(({ name, clockSkewMs }) => {
+    if (clockSkewMs === null || Math.abs(clockSkewMs) <= limitMs) return undefined;
+    const both = [SYNC_CLOCK, on(name, { ...SYNC_CLOCK, text: 'Do the same for the peer.' })];
+    return {
+      text: `the clock of ${name} is ${seconds(clockSkewMs)} ${clockSkewMs > 0 ? 'ahead of' : 'behind'} this host's. ${effect}`,
+      steps: isOwnRight
+        ? [on(name, SYNC_CLOCK)]
+        : isMajority(clockSkewMs)
+          ? [{ ...SYNC_CLOCK, text: "This host's clock differs from that of most members. Turn on NTP." }]
+          : both,
+    };
+  })(facts);
+};
 
 export const REPLICATION_CONDITIONS: readonly Condition[] = [
   {

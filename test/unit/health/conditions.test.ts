@@ -216,3 +216,14 @@ t.test('a silent agent that holds its port is not told to start', async (t) => {
   t.match(remedyWith('nobody'), 'systemctl start');
   t.match(remedyWith('arctic'), /^First fix .* The agent itself is running/);
 });
+
+t.test('a majority of the clocks decides which host turns on NTP', async (t) => {
+  function hostsOfFix(...skews: number[]) {
+    const peers = skews.map((clockSkewMs, at) => ({ ...PEER, name: `p${at}`, clockSkewMs }));
+    const found = evaluate({ ...WELL, peers }).findings.find(({ code }) => code === 'peer-clock-skew');
+    return found?.steps.map(({ host }) => host);
+  }
+  t.strictSame(hostsOfFix(-90_000, 20), ['p0']);
+  t.strictSame(hostsOfFix(90_000, 90_020), [null]);
+  t.strictSame(hostsOfFix(90_000), [null, 'p0']);
+});
