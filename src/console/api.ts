@@ -29,6 +29,12 @@ export const queryText = (query: Query): string =>
     )
     .join('');
 
+export function saveFile(content: Blob, name: string): void {
+  const href = URL.createObjectURL(content);
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), ANSWER_MS);
+}
+
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** Relative, for a proxy that serves the agent under a path. Without credentials, so that a 401 never opens the browser's own password dialog. */
@@ -118,9 +124,7 @@ export function openApi({ access_token, scope }: Grant, onEnd: (api: Api) => voi
     get: async (path, query = {}, how = {}) =>
       (await ask(path, query, { timeoutMs: ANSWER_MS, ...how })).json(),
     async download(path, query, how, fileName) {
-      const href = URL.createObjectURL(await (await ask(path, query, how)).blob());
-      Object.assign(document.createElement('a'), { href, download: fileName }).click();
-      setTimeout(() => URL.revokeObjectURL(href), ANSWER_MS);
+      saveFile(await (await ask(path, query, how)).blob(), fileName);
     },
   };
   return api;

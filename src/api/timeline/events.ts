@@ -6,7 +6,7 @@ import type { Entry, StoredEvent } from '../../../events/envelope.ts';
 import { reasonOf } from '../../../events/explanation.ts';
 import { isChecked } from '../../../events/gate/gate.ts';
 import type { LogReader, ReadFilter } from '../../../events/log/contract.ts';
-import { REFUSED, reasonSuffix } from '../../../events/text/describe.ts';
+import { printable, REFUSED, reasonSuffix } from '../../../events/text/describe.ts';
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
 import { tellChange } from '../../../projections/history/activity.ts';
@@ -84,9 +84,13 @@ const isFailure = (event: Entry): boolean =>
 function rowOf(log: LogReader, reader: Reader, stored: StoredEvent): Row {
   const event = log.check(stored);
   const text = sentenceOf(log, reader, event);
+  // A request or a file may give the reason only to the rule.
+  const ofRule =
+    (event.type === 'access.rule_added' || event.type === 'access.extended_rule_added') && event.data.reason;
   return {
     ...reader.authorOf({ ...event, time: isoTime(happenedAt(log, event)) }),
     ...(event.type === 'drift.found' && { actor: event.data.program ?? 'an unknown program' }),
+    ...(ofRule && { reason: printable(ofRule) }),
     ...reasonOf(log, event),
     type: stored.type,
     kind:

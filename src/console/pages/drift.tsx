@@ -1,7 +1,9 @@
 import type { Answer } from '../../../cli/answers.ts';
+import { spreadsheetRow } from '../../audit/report-rows.ts';
 import { HEADLINES, measureText } from '../../vocabulary/text/deviation-text.ts';
+import { utcText } from '../../vocabulary/time/moment.ts';
 import type { LogEvent, Network, Past } from '../answers.ts';
-import { Forbidden } from '../api.ts';
+import { Forbidden, saveFile } from '../api.ts';
 import { Differences, EventList } from '../event-list.tsx';
 import { counted } from '../format.ts';
 import { Badge, Empty, NeedsScope, Pending, Problem } from '../parts.tsx';
@@ -64,6 +66,15 @@ async function verdicts({ api, place: { at, host }, zone }: Session): Promise<re
   return [...kernel, ...trafficVerdict(drift, false, zone)];
 }
 
+function csvOf(entries: Past['entries']): Blob {
+  const rows = entries.map(({ time, until, sites, text, details }) => [
+    ...[utcText(time), until === null ? '' : utcText(until), sites.map(({ name }) => name).join(', ')],
+    ...[text, details.join('; ')],
+  ]);
+  const lines = [['Time', 'Repaired', 'Member', 'Drift', 'Details'], ...rows].map(spreadsheetRow);
+  return new Blob(['\ufeff', ...lines], { type: 'text/csv' });
+}
+
 /** Drift is recorded on its own host, and a full member has a copy of that record. */
 function OtherMembers({ past: { entries, is_of_one_host } }: { readonly past: Past }) {
   const { pulse } = useSession();
@@ -73,7 +84,14 @@ function OtherMembers({ past: { entries, is_of_one_host } }: { readonly past: Pa
   );
   return is_of_one_host ? null : (
     <section class="card">
-      <h2>Drift and repairs on other members</h2>
+      <div class="heading">
+        <h2 class="grow">Drift and repairs on other members</h2>
+        {far.length > 0 && (
+          <button type="button" onClick={() => saveFile(csvOf(far), 'arctic-drift.csv')}>
+            Export these as CSV
+          </button>
+        )}
+      </div>
       {far.length === 0 ? <Empty>None in the period of the timeline.</Empty> : <EntryTable entries={far} />}
     </section>
   );

@@ -116,6 +116,19 @@ t.test('the console and an auditor see every kind of configuration event', async
   t.strictSame([...missing], [], 'each is in Audit and in Changes');
 });
 
+t.test("the event of an access rule has the rule's reason", async (t) => {
+  const other = createHarness(t);
+  const credential = await other.bootstrap();
+  const token = await other.token(credential.client_id, credential.client_secret);
+  const [rule] = samplesFor({}).filter(({ type }) => type === 'access.rule_added');
+  other.log.append([{ ...rule, data: { ...rule.data, reason: 'ticket 7' } }], {
+    actor: { kind: 'system', id: null, address: null },
+    correlationId: 'rule',
+  });
+  const { body } = await other.send('GET', '/v1/timeline/events?search=ticket', { token });
+  t.match(body.events, { length: 1, 0: { type: 'access.rule_added', reason: 'ticket 7' } });
+});
+
 t.test('no command deletes the host itself, or the cluster that it joined', async (t) => {
   const undos = async (from: number, host: Parameters<typeof undoCommand>[2]) => {
     const changes: Change[] = (await get(`/difference?from=${from}`)).body.changes;
