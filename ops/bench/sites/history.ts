@@ -33,6 +33,7 @@ const QUESTIONS: Readonly<Record<string, Pick<ToThread, 'name' | 'question'>>> =
   'history --site shop7': { name: 'cluster', question: { ...usual, since: ago(365), site: 'shop7' } },
   'history hq-shop7': { name: 'resource', question: { ...resource, of: 'hq-shop7' } },
   'history NETWORK': { name: 'resource', question: { ...resource, network: networkOfBranch(7) } },
+  'replay --until 100d': { name: 'replay', question: { until: ago(100), basis: 'made', isAdmin: true } },
 };
 
 async function measure(line: string): Promise<void> {
@@ -60,9 +61,13 @@ async function measure(line: string): Promise<void> {
   const answer = await thread?.ask(message, new AbortController().signal).finally(() => clearInterval(watch));
   const { user, system } = process.cpuUsage(cpu);
   const { entries, missing } = Object(answer);
+  const size =
+    answer instanceof Uint8Array
+      ? `an answer of ${Math.round(answer.length / 1e6)} MB`
+      : `${entries.length} entries, ${missing?.length ?? 0} records missing`;
   console.log(
     `${line}: ${((performance.now() - begun) / 1_000).toFixed(1)} s, ${((user + system) / 1e6).toFixed(1)} s of CPU, ` +
-      `${Math.round((peak - held) / 1e6)} MB; ${entries.length} entries, ${missing?.length ?? 0} records missing`,
+      `${Math.round((peak - held) / 1e6)} MB; ${size}`,
   );
   await thread?.stop();
 }
