@@ -1,3 +1,5 @@
+import { hostCidr } from '../../projections/desired/local-networks.ts';
+import { seenInstead, seenText } from '../../projections/sites/real-addresses.ts';
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
@@ -234,12 +236,16 @@ export const which: Run = async (context, input) => {
       describe(answer, context.clock.now(), isLive, context.output.columns, chain, { past, now }),
   );
   const { flow } = own.past ?? own.now;
-  if (flow?.outcome === 'unrouted' && own.from !== null && flow.from_site === null && flow.to_site !== null)
+  if (flow?.outcome === 'unrouted' && own.from !== null && flow.from_site === null && flow.to_site !== null) {
+    const seen = seenInstead((await connectedSites(client))?.sites ?? [], hostCidr(own.from));
     context.terminal.note(
       printable(
-        `Note: ${own.from} is in no site. If it sends from another site, ${flow.to_site} refuses it.`,
+        seen.length > 0
+          ? `Note: ${own.from} is mapped, and no site sees that address. Ask with --from ${seenText(seen)}.`
+          : `Note: ${own.from} is in no site. If it sends from another site, ${flow.to_site} refuses it.`,
       ),
     );
+  }
   const earlier = await earlierPeriods(client, since, own);
   const first = gravest(earlier);
   if (first)

@@ -9,6 +9,7 @@ import type { PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { ArcticError } from '../vocabulary/errors.ts';
 import { ALL_SITES } from '../vocabulary/sites.ts';
 import { requireEffect } from './access/idle.ts';
+import { requireRulesSurvive } from './access/real-addresses.ts';
 import { decideAddRule, decideDeleteRule } from './access/rules.ts';
 import type { RuleSettings } from './access/terms.ts';
 import type { Decision, DecisionContext } from './decision.ts';
@@ -94,6 +95,7 @@ export function* decideChanges(
   yield* deciding(transaction, 0, first);
   if (end > 0) yield* changingSites(transaction, context, (inner) => deciding(inner, first, end));
   yield* deciding(transaction, end, changes.length);
+  if (end > 0) requireRulesSurvive(views.sites(), transaction.views);
   const added = new Set(transaction.events.filter(addsRule).map(({ entity }) => entity));
   // The deletion of a site rewrites rules, and must not fail for that.
   for (const rule of changes.some(({ kind }) => kind === 'delete_site')

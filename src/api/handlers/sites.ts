@@ -6,6 +6,7 @@ import { formerNetworks } from '../../../projections/sites/blocked.ts';
 import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
 import { isToInternet } from '../../../projections/sites/table.ts';
 import type { InvitationView, SiteView, Views } from '../../../projections/views.ts';
+import { requireRulesSurvive } from '../../commands/access/real-addresses.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
 import { requireFull } from '../../commands/gate.ts';
 import { revokeInvitations } from '../../commands/invitation-state.ts';
@@ -179,6 +180,7 @@ export function siteEndpoints(app: App, context: ApiContext): void {
   app.put('/v1/sites/:id', { schema: { params: SiteParams, body: UpdateSiteBody } }, async (request) => {
     function* decide(transaction: Transaction, at: DecisionContext) {
       const id = yield* updateSite(transaction, request.params.id, request.body, at);
+      requireRulesSurvive(transaction.base.sites(), transaction.views);
       if (request.body.rename_parts) yield* renameParts(transaction, id, at);
       return id;
     }

@@ -21,6 +21,7 @@ import { calendarSpan, durationOf } from '../../vocabulary/time/moment.ts';
 import { takenCidr } from '../cidr.ts';
 import { requireChoice } from '../route-choice.ts';
 import { findSite, invalid } from '../sites/lookup.ts';
+import { requireSeenEnds } from './real-addresses.ts';
 
 /** As an operator writes it: sites have names, and an address needs no prefix length. */
 export interface RuleSettings extends Pick<AnyChoice, 'protocol' | 'ports'> {
@@ -96,6 +97,7 @@ function requireSide(views: Named, texts: readonly string[], side: 'from' | 'to'
       `/${side}`,
       `the rule's '${side}' has ${ends.length} items, and the maximum is ${MAX_ACCESS_ENDS}. Add a second rule.`,
     );
+  requireSeenEnds(views.sites(), ends, `/${side}`);
   return ends;
 }
 

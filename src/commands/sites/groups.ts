@@ -1,6 +1,8 @@
 /** Checks the named groups of a site's networks. */
 import { groupNames, membersAt } from '../../../projections/sites/groups.ts';
-import type { Views } from '../../../projections/views.ts';
+import { hiddenNetworks } from '../../../projections/sites/mappings.ts';
+import { seenInstead } from '../../../projections/sites/real-addresses.ts';
+import type { SiteView, Views } from '../../../projections/views.ts';
 import { GROUP_NAME, isAccessGroup } from '../../vocabulary/access.ts';
 import { isWithin } from '../../vocabulary/net/route-choice.ts';
 import { networkCidr } from '../cidr.ts';
@@ -33,19 +35,25 @@ export interface GroupChange {
   readonly add_networks?: readonly string[] | undefined;
 }
 
-/** @param networks those of the site after the change. A network that leaves the site also leaves its groups. */
+/** @param site as it is after the change. A network that leaves the site also leaves its groups, and one that gets mapped stays in them. */
 export function groupsAfter(
   views: Views,
   present: readonly string[] | undefined,
-  networks: readonly string[],
+  site: Pick<SiteView, 'name' | 'mapped_networks'> & { readonly networks: readonly string[] },
   change: GroupChange,
 ): readonly string[] {
+  const [{ networks }, sites] = [site, [site]];
+  const seenOf = (cidr: string) => seenInstead(sites, cidr)[0]?.cidr;
   const itemOf = (name: string, given: string, pointer: string): string => {
     const cidr = networkCidr(given, pointer);
     if (networks.some((one) => isWithin(cidr, one))) return `${requireName(views, name, pointer)}=${cidr}`;
+    const seen = seenOf(cidr);
     throw invalid(
       pointer,
-      `${cidr} cannot be in group ${name}, because it is in no network of the site. Add it to the site's networks too.`,
+      `${cidr} cannot be in group ${name}, because ` +
+        (seen
+          ? `groups know a mapped network only by its seen prefix. Write ${name}=${seen}.`
+          : "it is in no network of the site. Add it to the site's networks too."),
     );
   };
   const listed =
@@ -56,7 +64,10 @@ export function groupsAfter(
         `/groups/${at}`,
         `${JSON.stringify(item)} is not NAME=CIDR. Write it like tills=10.1.5.0/24.`,
       );
-    }) ?? membersAt({ networks, groups: present }).map(({ name, cidr }) => `${name}=${cidr}`);
+    }) ??
+    membersAt({ networks: [...networks, ...hiddenNetworks(site)], groups: present }).map(
+      ({ name, cidr }) => `${name}=${seenOf(cidr) ?? cidr}`,
+    );
   const { as: name, networks: whole, add_networks: named = whole ?? [] } = change;
   if (name !== undefined && named.length === 0)
     throw invalid('/as', `no network was given for group ${name}. Name some with --add-networks.`);
