@@ -27,7 +27,7 @@ export const countAdmitted = (views: Pick<Views, 'admission'>, shared: string, n
     .invitations.filter((one) => one.shared_id === shared && (one.used_by !== undefined || isOpen(one, now)))
     .length;
 
-const isOpen = ({ used_by, revoked, expires_at_ms }: InvitationView, now: number): boolean =>
+export const isOpen = ({ used_by, revoked, expires_at_ms }: InvitationView, now: number): boolean =>
   used_by === undefined && !revoked && now < expires_at_ms;
 
 /** Revokes the selected invitations that are still open. */

@@ -8,9 +8,10 @@ import type { SiteView, Views } from '../../projections/views.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import { shellWord } from '../vocabulary/text/shell-word.ts';
 import type { Decision, DecisionContext } from './decision.ts';
-import { revokeInvitations } from './invitation-state.ts';
+import { isOpen } from './invitation-state.ts';
 import { decideCreateInvitation } from './invitations.ts';
-import { requirePeer } from './peers.ts';
+import { isMember, requirePeer } from './peers.ts';
+import { unusedGrant } from './sites/grant.ts';
 import { invalid, requireSite } from './sites/lookup.ts';
 
 /** The host asks every few seconds, but its line may fail just after the admission. */
@@ -48,7 +49,23 @@ function requireVacancy(views: Views, { name, gateways, shared_address }: SiteVi
   );
 }
 
-/** The result is the host's own invitation. It ends an earlier admission to the same site that no host has used. */
+/** A join takes up to a minute. An operator who repeats the command for the next host may have forgotten to change the site. */
+function requireNoArrival(views: Views, site: SiteView, now: number): void {
+  for (const one of views.admission().invitations) {
+    const isForSite = one.site_id === site.id || (one.replaces && site.gateways.includes(one.replaces));
+    if (one.shared_id === undefined || !isForSite) continue;
+    const peer = one.used_by && views.peers.get(one.used_by);
+    const isJoining = peer ? isMember(peer) && unusedGrant(views, peer.id, now) : isOpen(one, now);
+    if (!isJoining) continue;
+    const undo = peer ? `arctic peers delete ${peer.id}` : `arctic peers uninvite ${one.id}`;
+    throw invalid(
+      '/site',
+      `site ${site.name} already has an admitted host, which has not finished its join. Nothing was changed. Check --site, or wait for that host. To take its admission back, run '${undo}'.`,
+    );
+  }
+}
+
+/** The result is the host's own invitation. */
 export function decideAdmitHost(
   views: Views,
   { secret_hash: secretHash, ...host }: WaitingHost,
@@ -57,6 +74,7 @@ export function decideAdmitHost(
 ): Decision<string> {
   const site = requireSite(views, command.site);
   const { replaces } = command;
+  requireNoArrival(views, site, context.now);
   if (replaces === undefined) requireVacancy(views, site);
   else if (!site.gateways.includes(replaces as PeerId))
     throw invalid(
@@ -70,10 +88,5 @@ export function decideAdmitHost(
     entity,
     data: { ...host, site_id: site.id },
   };
-  const earlier = revokeInvitations(
-    views,
-    context.now,
-    (one) => one.shared_id !== undefined && (replaces ? one.replaces === replaces : one.site_id === site.id),
-  );
-  return { events: [admitted, ...events, ...earlier], result: entity };
+  return { events: [admitted, ...events], result: entity };
 }

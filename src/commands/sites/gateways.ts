@@ -25,7 +25,10 @@ function requireFree(views: Views, peer: PeerView): void {
   if (other !== undefined)
     throw invalid(
       '/gateways',
-      `${peer.name} is already a gateway of site ${other.name}. Take it out of that site first, or delete the site.`,
+      `${peer.name} is already a gateway of site ${other.name}. ` +
+        (other.gateways.length > 1
+          ? 'Take it out of that site first.'
+          : `A site keeps its last gateway, so first give ${other.name} another one, or run 'arctic sites delete ${shellWord(other.name)}' and declare it again.`),
     );
 }
 

@@ -90,13 +90,11 @@ t.test('the uses run out, and a lapsed admission gives its use back', async (t) 
   const hosts = [newHost(), newHost(), newHost(), newHost()];
   const ids = [];
   for (const host of hosts) ids.push((await host.ask()).ticket.host_id);
-  await admit(ids[0], 'shop17');
+  const first = (await admit(ids[0], 'shop17')).body;
+  t.match(await admit(ids[1], 'shop17'), { status: 400, text: `arctic peers uninvite ${first.id}` });
+  await call('DELETE', `/v1/invitations/${first.id}`);
   await admit(ids[1], 'shop17');
-  t.match(
-    await state(),
-    { state: 'valid', admitted: 1 },
-    'the later admission to a site ends the earlier one',
-  );
+  t.match(await state(), { state: 'valid', admitted: 1 });
   const last = (await admit(ids[2], 'shop18')).body;
   t.match(await state(), { state: 'used', uses: 2, admitted: 2 });
   t.match(await hosts[2].ask(), { ticket: { is_admitted: true } });

@@ -1,9 +1,11 @@
 /** A site that is declared before its gateway exists. */
+
 import t from 'tap';
 import { blockOf, formerNetworks } from '../../../projections/sites/blocked.ts';
 import { configuredSites } from '../../../src/api/configured-sites.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { decideRemovePeer } from '../../../src/commands/peers.ts';
+import { decideAdmitHost, decideShareInvitation } from '../../../src/commands/shared-invitations.ts';
 import { releaseEvents } from '../../../src/commands/sites/blocked.ts';
 import { createOffices } from './offices.ts';
 
@@ -44,6 +46,30 @@ t.test('its networks are its own', async (t) => {
   t.throws(() => update('shop', { networks: [] }), { code: 'INVALID_REQUEST' });
   t.throws(() => update('paris', { gateway_ids: [] }), /needs one or two/);
   t.throws(() => change({ kind: 'connect_sites', settings: { standby_hub: 'shop' } }), /has no gateway/);
+});
+
+t.test('it gets no second host while the first one is between its two steps of the join', async (t) => {
+  const { run, admit, join, update } = declared(t);
+  const hash = (letter: string) => `sha256:${letter.repeat(43)}`;
+  const { result: shared_id } = run((now, at) =>
+    decideShareInvitation(now, { uses: 5, secretHash: hash('S'), lifetimeMs: 60_000 }, at),
+  );
+  const waiting = {
+    shared_id,
+
+    name: 'debian',
+    address: '192.0.2.1',
+    macs: [],
+    lans: [],
+  };
+  const admitHost = (letter: string) =>
+    run((now, at) => decideAdmitHost(now, { ...waiting, secret_hash: hash(letter) }, { site: 'shop' }, at))
+      .result;
+  const box = admit('box', admitHost('B'));
+  t.throws(() => admitHost('C'), { message: `arctic peers delete ${box}` });
+  join(box);
+  t.throws(() => admitHost('C'), /already has the gateway box/);
+  t.throws(() => update('paris', { gateway_ids: [box] }), /'arctic sites delete shop' and declare it again/);
 });
 
 t.test('its gateway connects it, and the loss of that gateway is a fault', async (t) => {
