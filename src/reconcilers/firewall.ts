@@ -176,9 +176,13 @@ export function createFirewallReconciler(
   /** The services that had `direct` in the last pass. */
   let mayBypass: ReadonlySet<string> = new Set();
 
-  /** After a switch to `reject`, the capture no longer counts the dials of a former bypass. So the guard must stop them first. */
-  function inSafeOrder(plan: TablesPlan, { services }: DesiredFirewall): TablesPlan {
-    if (!services.some((one) => one.on_failure === 'reject' && mayBypass.has(one.service_id))) return plan;
+  /**
+   * After a switch to `reject`, the capture no longer counts the dials of a former bypass. So the guard must stop them first.
+   * The guard also translates a mapped network. A route that the capture had earlier would carry its clients' real addresses.
+   */
+  function inSafeOrder(plan: TablesPlan, { services, mapping }: DesiredFirewall): TablesPlan {
+    const endsBypass = services.some((one) => one.on_failure === 'reject' && mayBypass.has(one.service_id));
+    if (!endsBypass && mapping === undefined) return plan;
     const isGuard = ({ table }: TablesPlan['steps'][number]): number =>
       Number(table.name === GUARD_TABLE.name);
     return { ...plan, steps: plan.steps.toSorted((a, b) => isGuard(b) - isGuard(a)) };

@@ -3,6 +3,7 @@ import { accessPolicy } from '../../../projections/access/policy.ts';
 import { deriveServices } from '../../../projections/desired/derive.ts';
 import { freePrefix } from '../../../projections/sites/free-prefix.ts';
 import { spelledNetworks } from '../../../projections/sites/mappings.ts';
+import { siteFactsAt } from '../../../src/api/site-facts.ts';
 import { createOffices } from './offices.ts';
 
 const [LAN, HQ] = ['192.168.1.0/24', '10.0.0.0/24'];
@@ -79,6 +80,54 @@ t.test('a second prefix is for the sites with the same subnet, and has the same 
   ]);
   host.change({ kind: 'add_access_rule', settings: { action: 'deny', from: ['acme'], to: ['10.0.0.5'] } });
   t.strictSame(accessPolicy(host.views).rules[0].destinations, ['10.0.0.5/32', '10.201.9.5/32']);
+});
+
+const block = (from: string[], to = ['all']) => ({
+  kind: 'add_access_rule',
+  settings: { action: 'block', from, to },
+});
+
+t.test('a rule or a group for a real address is refused, with the address to write', async (t) => {
+  const host = shops(t);
+  host.change(block(['192.168.1.9']));
+  host.change({ kind: 'delete_access_rule', id: '1' });
+  host.update('shop1', { networks: [`${LAN}=10.201.1.0/24`] });
+  t.throws(
+    () => host.change(block(['192.168.1.20'])),
+    /Write 10.201.1.20 for shop1, or 10.201.2.20 for shop2\./,
+  );
+  t.throws(() => host.change(block(['hq'], ['shop1', '192.168.0.0/16'])), /Write 10.201.1.0\/24 for shop1/);
+  t.throws(() => host.update('shop2', { groups: ['tills=192.168.1.16/28'] }), /Write tills=10.201.2.16\/28/);
+  host.change([
+    block(['hq'], ['10.0.0.0/8', '192.168.0.0/16']),
+    block(['0.0.0.0/0']),
+    block(['192.168.2.1']),
+  ]);
+  t.equal(host.views.accessRules().length, 3);
+});
+
+t.test('a new mapping takes no host out of its group or its rule', async (t) => {
+  const host = shops(t);
+  host.update('shop1', { groups: ['tills=192.168.1.16/28'] });
+  host.change(block(['192.168.1.9']));
+  const map = { kind: 'update_site', id: 'shop1', settings: { networks: [`${LAN}=10.201.1.0/24`] } };
+  t.throws(() => host.change(map), /rule 1 would no longer match 192.168.1.9.* 10.201.1.9 for shop1/);
+  host.change([map, block(['10.201.1.9']), { kind: 'delete_access_rule', id: '1' }]);
+  t.strictSame(host.site('shop1').groups, ['tills=10.201.1.16/28']);
+});
+
+t.test('the hub never advises a site to add its own real network', async (t) => {
+  const { views, hq, service, update } = shops(t);
+  update('shop1', { networks: ['10.1.0.0/24'] });
+  const failing = ['192.168.1.20', '192.168.2.20'].map((address) => ({
+    service: service('shop2-hq').id,
+    address,
+  }));
+  const { undeclared } = siteFactsAt(views, { id: hq, networks: [], failing });
+  t.strictSame(
+    undeclared.map(({ cidr }) => cidr),
+    ['192.168.2.0/24'],
+  );
 });
 
 t.test('the proposed prefix is private and unused', async (t) => {

@@ -1,9 +1,15 @@
 /** What a moment between two steps of the firewall reconciler looks like from outside. */
 import t from 'tap';
+import { createProjections } from '../../../projections/runner.ts';
 import { KernelError } from '../../../src/kernel/contract.ts';
+import { createFirewallReconciler } from '../../../src/reconcilers/firewall.ts';
+import { passable } from '../../../src/reconcilers/pass.ts';
 import { LOCAL_DELIVERY } from '../../../src/rules/state.ts';
+import { createFakeKernel } from '../../fake-kernel/kernel.fake.ts';
+import { createOffices } from '../commands/offices.ts';
 import { peer } from '../projections/history.ts';
 import { held, makeHost } from './fake-host.ts';
+import { desiredIn } from './kernel-reconcilers.ts';
 
 const refusal = new KernelError('ENOMEM', 12, 'this request', 'says the kernel');
 
@@ -42,4 +48,27 @@ t.test('to ask what differs does not make it pass for repaired', async (t) => {
   runner.notice({ subsystem: 'nftables' });
   await runner.clock.advance(1_000);
   t.equal(await held(kernel), before);
+});
+
+t.test('a mapped network is translated before its clients are captured', async (t) => {
+  const { log, clock, branch } = createOffices(t);
+  const projections = createProjections(
+    { localPeer: branch('shop', '192.168.1.0/24=10.201.1.0/24') },
+    { log, clock },
+  );
+  projections.start();
+  t.teardown(() => projections.stop());
+  const kernel = createFakeKernel({ sysctl: { 'net.ipv4.tcp_fwmark_accept': '0' } });
+  await kernel.start();
+  const commits = t.capture(kernel.nft, 'replaceTable', kernel.nft.replaceTable);
+  const { part } = desiredIn(projections);
+  const deps = { kernel, desired: () => part('firewall'), serviceName: String, memory: new Map() };
+  const pass = await passable(createFirewallReconciler({ listenPort: () => 1 }, deps)).prepare(
+    () => undefined,
+  );
+  await pass.apply();
+  t.strictSame(
+    commits.args().map(([{ name }]) => name),
+    ['arctic_guard', 'arctic'],
+  );
 });
