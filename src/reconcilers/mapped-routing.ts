@@ -118,7 +118,10 @@ export function planMappedRouting(mappings: readonly Mapping[], host: Observed):
     ],
     add,
     remove,
-    ...(mappings.length > 0 && { inputs: JSON.stringify([addresses, routes]) }),
+    // The digest of the desired state lacks the mappings, so the end of the last one must change the inputs.
+    ...(mappings.length + held.length + present.length > 0 && {
+      inputs: JSON.stringify([addresses, routes]),
+    }),
   };
 }
 

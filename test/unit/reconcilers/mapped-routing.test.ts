@@ -45,4 +45,5 @@ t.test('a seen prefix gets the best routes of its real network, and no default r
     'a shared address changes no route',
   );
   t.match(planMappedRouting([], applied).remove, { addresses: ['10.201.1.11/32'], routes: { length: 3 } });
+  t.equal(planMappedRouting([], applied).inputs, '[[],[]]', 'new inputs, so the removal is no drift');
 });
