@@ -1,5 +1,6 @@
 /** Offers to open ufw, firewalld or Docker with the commands that `doctor` prints, and finds out whether clients get through. */
 import { obstacleText } from '../../src/health/conditions/forward-rules.ts';
+import { asRoot } from '../../src/vocabulary/remedy.ts';
 import type { Client } from '../client/client.ts';
 import { inspectFirewall } from '../commands/agent.ts';
 import { askConfiguration, ipAddresses } from '../doctor/firewall-facts.ts';
@@ -191,13 +192,23 @@ export async function withFirewall(
       : outcome.findings;
   const { forwards, needsApply } = remedyIn(found);
   const flag = forwards && found.undecidedLans.length > 0 ? '--open-firewall-for LAN' : '--open-firewall';
+  // The first branch has no other way to a new hub.
+  const api = closedInputs.find(({ ports }) => ports.includes(`TCP ${world.settings.apiPort}`));
+  const closedApi = outcome.site && outcome.peers === 1 ? api : undefined;
+  const ofPorts = closedApi && {
+    text: `${closedApi.rule} blocks peers from ${closedApi.ports.join(', ')}.`,
+    steps: [asRoot("Open the agent's ports.", closedApi.command ?? closedApi.listing)],
+  };
+  const ofClients =
+    found.closed.length > 0 ? obstacles.map((one) => ({ text: obstacleText(one), steps: one.steps })) : [];
   return {
     ...outcome,
     findings,
-    ...(found.closed.length > 0 && {
+    ...((ofPorts || found.closed.length > 0) && {
       firewall: {
-        causes: obstacles.map((one) => ({ text: obstacleText(one), steps: one.steps })),
-        flag: forwards || needsApply ? flag : undefined,
+        causes: ofPorts ? [ofPorts, ...ofClients] : ofClients,
+        flag: forwards || needsApply || closedApi?.command ? flag : undefined,
+        blocksJoins: ofPorts !== undefined,
       },
     }),
   };

@@ -67,8 +67,14 @@ export interface Outcome {
   /** Those that `concerning` keeps. */
   readonly findings: readonly Finding[];
   readonly obstacle?: Obstacle | undefined;
-  /** No client gets through this host's firewall. With `flag`, setup can open it. */
-  readonly firewall?: { readonly causes: readonly Obstacle[]; readonly flag: string | undefined } | undefined;
+  /** No client gets through this host's firewall, or with `blocksJoins` no branch. With `flag`, setup can open it. */
+  readonly firewall?:
+    | {
+        readonly causes: readonly Obstacle[];
+        readonly flag: string | undefined;
+        readonly blocksJoins?: boolean;
+      }
+    | undefined;
   /** Other hosts are known to send their traffic through this one. */
   readonly hasClients?: boolean;
   /** The name of the reverse service that setup has made. */
@@ -143,7 +149,7 @@ function failureOf({
   const headline =
     peers === 1 && obstacle
       ? `Failed: ${name} is set up, but other hosts cannot find it.`
-      : site
+      : site && (service || site.name !== site.hub)
         ? `Failed: site ${site.name} is not connected to ${service?.exit ?? site.hub}.`
         : service
           ? `Failed: service ${service.name} does not carry ${networksOf(service)} to ${service.exit}.`
@@ -176,10 +182,10 @@ function failureOf({
 
 /** The host's own programs meet no forward rule, so a host without clients does not fail. */
 function firewallFailure({ name, firewall, hasClients }: Outcome): Verdict | undefined {
-  if (firewall === undefined || !hasClients) return undefined;
+  if (firewall === undefined || !(hasClients || firewall.blocksJoins)) return undefined;
   return {
     works: false,
-    headline: `Failed: the firewall of ${name} lets no client through.`,
+    headline: `Failed: the firewall of ${name} lets no ${firewall.blocksJoins ? 'branch join' : 'client through'}.`,
     details: [
       ...firewall.causes.slice(0, MOST_CAUSES).flatMap(({ text, steps }) => [`Cause: ${text}`, fix(steps)]),
       firewall.flag
@@ -255,7 +261,10 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
 }
 
 export function verdictOf(outcome: Outcome): Verdict {
-  const failure = failureOf(outcome) ?? firewallFailure(outcome);
+  // Only the firewall's own verdict names the flag that opens it.
+  const hasOtherCause =
+    outcome.obstacle || causesIn(outcome.findings).some(({ code }) => !code.startsWith('host-firewall-'));
+  const failure = hasOtherCause ? failureOf(outcome) : (firewallFailure(outcome) ?? failureOf(outcome));
   if (failure !== undefined) return failure;
   const { name, peers, service, findings, proof, line } = outcome;
   const count = findings.length;

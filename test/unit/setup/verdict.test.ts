@@ -98,3 +98,16 @@ t.test('a firewall that lets no client through fails only a host with clients', 
     text: /^Failed: the firewall of sydney lets no client through\.\nCause: ufw drops it\.\nFix: Open it\.\n.* With --open-firewall,/,
   });
 });
+
+t.test('a new hub behind a closed firewall fails once, and names the flag', async (t) => {
+  const site = { name: 'sydney', hub: 'sydney', networks: [], reached: [], leftOut: [], sharedAddress: null };
+  const causes = [{ text: 'ufw drops it.', steps: [step('Open it.')] }];
+  const firewall = { causes, flag: '--open-firewall', blocksJoins: true };
+  const critical = { ...finding('kernel', 'critical'), code: 'host-firewall-obstructs' };
+  for (const findings of [[], [critical]])
+    t.match(said({ site, service: undefined, firewall, findings }), {
+      works: false,
+      text: /^Failed: the firewall of sydney lets no branch join\..* With --open-firewall,/s,
+    });
+  t.match(said({ site, service: undefined, findings: [critical] }).text, /^Failed: sydney is a member/);
+});
