@@ -101,7 +101,8 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   if (!top.entries.has('version')) reader.refuse(start, "version is missing; add 'version: v1'");
   else if (version !== undefined && version.value !== 'v1')
     reader.refuse(version.at, `version '${version.value}' is not known to this CLI, which reads v1`);
-  if (!top.entries.has('peers')) reader.refuse(start, 'peers is missing');
+  if (!top.entries.has('peers'))
+    reader.refuse(start, "peers is missing; list the hub with its address, as 'arctic compose export' does");
   const peerItems = reader.list(top.entries.get('peers'), 'peers');
   const peers = peerItems.flatMap(
     ({ node, at }, index) => readPeer(reader, node, at, `peers[${index}]`) ?? [],

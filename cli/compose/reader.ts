@@ -68,7 +68,9 @@ export class Reader {
           place,
           name === '<<'
             ? 'merge keys (<<) are not supported'
-            : `${what} has no key '${name}'.${didYouMean(name, keys)} It takes ${keys.join(', ')}`,
+            : found.flow && pair.value === null && entries.size > 0
+              ? `${what} has no key '${name}'. Inside {...}, a comma ends the value, so write a list as [..., ${name}]`
+              : `${what} has no key '${name}'.${didYouMean(name, keys)} It takes ${keys.join(', ')}`,
         );
       } else entries.set(name, { key: place, value: nodeOf(pair.value) });
     }

@@ -55,7 +55,7 @@ export const COMPOSE: Group = {
       summary: 'Write an example cluster.yaml.',
       description:
         'Writes a compose file with an example of every key. The command never overwrites an existing file.',
-      args: [FILE],
+      args: [{ ...FILE, summary: 'File to write (default cluster.yaml).' }],
       flags: [FILE_FLAG],
       examples: [{ line: 'arctic compose init', says: 'write cluster.yaml here' }],
       standalone: true,

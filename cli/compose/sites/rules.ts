@@ -184,7 +184,7 @@ function checkOverlaps(
     refuse(
       at,
       own.cidr === other.cidr
-        ? `${own.cidr} also belongs to ${owner}, and a network can have only one site. If both hosts serve it, make them the gateways of one site`
+        ? `${own.cidr} also belongs to ${owner}, and a network can have only one site. If the sites have the same subnet, map it to an unused prefix, as in 192.168.1.0/24=10.201.2.0/24. If two hosts serve one LAN, make them the gateways of one site`
         : `${own.cidr} overlaps ${other.cidr} of ${owner}. If the overlap is intended, add 'covers: [${name}]' to site '${own.owner.name}'`,
     );
   }
