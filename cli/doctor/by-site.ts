@@ -21,9 +21,14 @@ export function bySite({ sites, siteGaps = [], ...report }: Report): Report {
   // A branch reaches other branches only through the hub, which says whether they are down.
   const isHarmless = (one: Traced) =>
     one.code === 'peer-indirect' || (isLoss(one) && one.severity === 'info');
-  const isShown = (one: Traced) => !one.isOfLostSite && !isBeyondHub(one) && !isHarmless(one);
+  const unusedTo = ({ code, about }: Traced) =>
+    code === 'service-unused' ? sites.find(({ id }) => id === links.get(about?.id ?? '')) : undefined;
+  // In many clusters only the branches open connections.
+  const isIdleBranch = (one: Traced) => unusedTo(one)?.role === 'branch';
+  const isShown = (one: Traced) =>
+    !one.isOfLostSite && !isBeyondHub(one) && !isHarmless(one) && !isIdleBranch(one);
   const reworded = (one: Traced): Traced => {
-    const to = one.code === 'service-unused' && sites.find(({ id }) => id === links.get(one.about?.id ?? ''));
+    const to = unusedTo(one);
     return to
       ? {
           ...one,

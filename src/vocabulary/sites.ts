@@ -10,7 +10,7 @@ export const INTERNET = '(internet)';
 export type BranchReach = 'all' | 'hub';
 
 /** Stands in place of a service's name where a host blocks a network that it has protected. */
-export const BLOCKED_NAME = 'the network is blocked until it is released';
+export const BLOCKED_NAME = 'the network is blocked while no gateway connects it';
 
 /** The ID of that service if no event lists the block, and only its host remembers it. */
 export const PROTECTED_ID = 'protected';

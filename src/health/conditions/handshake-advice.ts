@@ -120,7 +120,10 @@ export function handshakeSteps(
         lastResort(invite('If you have no backup, invite the host again.')),
       ];
     case 'removed_there':
-      return [asRoot('If the removal was intended, uninstall the agent.', 'arctic agent uninstall')];
+      return [
+        asRoot('If the removal was intended, uninstall the agent.', 'arctic agent uninstall'),
+        step('To use this host as a spare, install its image again.'),
+      ];
     case 'node_limit':
       return FREE_A_NODE;
   }
@@ -141,6 +144,9 @@ export function handshakeSteps(
       tryPeer("Check that the peer's API port is open.", peer),
       ...(code === 'refused' ? moved : []),
     ];
+  // A limited member dials its peers, and setup leaves its ports closed.
+  if (code === 'timeout' && facts.ownRole?.otherLimited.includes(name))
+    return [step(`Check the power and the uplink of ${name}.`), ...moved];
   if (code === 'timeout')
     return [
       step(`Check that ${name} is up.`),

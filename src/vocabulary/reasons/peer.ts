@@ -23,7 +23,7 @@ const TEXTS = {
   not_bootstrapped: 'the remote agent is not bootstrapped; run `arctic bootstrap` against it first',
   removed_there:
     'the remote agent has removed this host from its cluster; add this host there, or the remote one on a third member ' +
-    '(`arctic peers add HOST:PORT`); if both fail, re-bootstrap one of the two',
+    '(`arctic peers add HOST:PORT`); if both fail, install this host again and invite it',
   unknown_peer: 'the remote agent does not know this peer yet',
   already_member: 'peer already exists in cluster',
   self: 'the address leads back to this agent',

@@ -91,7 +91,7 @@ t.test('a dead head office is one problem at a branch', async (t) => {
   t.match(examine('service-cut-off', 'another').text, '4 critical');
 });
 
-t.test('an unused link is told by its site', async (t) => {
+t.test('an unused link is told by its site, unless that is a branch', async (t) => {
   const { findings } = evaluate({ now: 0, ...ILL['service-unused'] });
   const links = [{ service_id: findings[0].about.id, to_id: 'P' }];
   const sites = [
@@ -101,4 +101,6 @@ t.test('an unused link is told by its site', async (t) => {
   const told = bySite({ sites, findings, areas: [{ area: 'services', findings }], gaps: [] });
   for (const { text } of [told.findings[0], told.areas[0].findings[0]])
     t.match(text, 'to site paris through');
+  const ofBranches = sites.map((site) => ({ ...site, role: site.id === 'H' ? 'hub' : 'branch' }));
+  t.strictSame(bySite({ sites: ofBranches, findings, areas: [], gaps: [] }).findings, []);
 });
