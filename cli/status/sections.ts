@@ -202,10 +202,11 @@ export function driftSection({ state, now }: View, since: string, own?: Activity
 
 /** The command that prints the fix for the worst problem that has one. A host that is down cannot run it. */
 function fixEntries({ problems }: State): readonly string[] {
-  const [host] = problems.flatMap(({ cause, fix }) =>
-    problemOf(cause).fault === 'outage' ? [] : (fix?.hosts[0] ?? []),
-  );
-  return host === undefined ? [] : [`For the fix, run 'arctic doctor' on ${host}.`];
+  const worst = problems.find(({ cause, fix }) => problemOf(cause).fault !== 'outage' && fix?.hosts[0]);
+  if (worst === undefined) return [];
+  // Every member's doctor has the fix for the failure of a gateway, where the operator may have no shell.
+  const where = problemOf(worst.cause).fault === 'gateway' ? '' : ` on ${worst.fix?.hosts[0]}`;
+  return [`For the fix, run 'arctic doctor'${where}.`];
 }
 
 export function problemSection({ state, details, now }: View): Section {
