@@ -349,7 +349,7 @@ export interface Rtnetlink {
    * From here on: adding what is there already, and deleting what is not, succeeds and changes nothing. A route
    * replaces the one in its place (same destination and metric) without a gap.
    */
-  deleteLink(index: number): Promise<void>;
+  deleteLink(...indices: readonly number[]): Promise<void>;
   /** One that is there gets this metric. `scope` as in linux/rtnetlink.h; default 0, valid everywhere. */
   addAddress(linkIndex: number, cidr: string, metric?: number, scope?: number): Promise<void>;
   deleteAddress(linkIndex: number, cidr: string): Promise<void>;

@@ -102,7 +102,7 @@ export function createKernel(options: KernelOptions = {}): Kernel {
     rules: async (family) => running().rt.rules(family),
     createMacvlan: async (request) => running().rt.createMacvlan(request),
     setLink: async (index, change) => running().rt.setLink(index, change),
-    deleteLink: async (index) => running().rt.deleteLink(index),
+    deleteLink: async (...indices) => running().rt.deleteLink(...indices),
     addAddress: async (linkIndex, cidr, metric, scope) =>
       running().rt.addAddress(linkIndex, cidr, metric, scope),
     deleteAddress: async (linkIndex, cidr) => running().rt.deleteAddress(linkIndex, cidr),

@@ -192,9 +192,11 @@ export function createFakeNetwork(hasIpv6Off: (device: string) => boolean = () =
         links.splice(links.indexOf(link), 1, next);
         changed('link');
       },
-      deleteLink: async (index) => {
-        message(`delete device ${index}`);
-        deleteLink(index);
+      deleteLink: async (...indices) => {
+        for (const index of indices) {
+          message(`delete device ${index}`);
+          deleteLink(index);
+        }
       },
 
       addAddress: async (linkIndex, cidr, metric = 0, scope = 0) => {

@@ -302,14 +302,18 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     return true;
   }
 
-  async function release(state: PeerState): Promise<void> {
-    const { device } = state;
-    if (device === undefined) return;
-    state.device = undefined;
-    tellDevice(device.peerId);
-    // The threads hold the queue a moment longer; deleting the device ends it at once.
-    addon.close(device.fd);
-    await rt.deleteLink(device.index);
+  async function release(leaving: readonly PeerState[]): Promise<void> {
+    const devices = leaving.flatMap(({ device }) => device ?? []);
+    for (const state of leaving) state.device = undefined;
+    try {
+      // First, because the last close of a device would delete it too, and block its thread meanwhile.
+      await rt.deleteLink(...devices.map(({ index }) => index));
+    } finally {
+      for (const { peerId, fd } of devices) {
+        tellDevice(peerId);
+        addon.close(fd);
+      }
+    }
   }
 
   async function hold(
@@ -380,7 +384,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     if (leaving.length > 0) publishOrSay();
     // Policies come first: a device that fails must not keep a deleted route open.
     await inSlices(setPolicies(next.peers));
-    for (const state of leaving) await release(state);
+    await release(leaving);
     const present = keepsDevices ? undefined : new Map((await rt.links()).map((link) => [link.index, link]));
     const now = clock.monotonic();
     for (const peer of next.peers) {
@@ -431,10 +435,8 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
           addon.tunnelClose(slot);
           addon.close(socket);
         }
-        for (const state of states.values()) {
-          wipeKeys(state);
-          await release(state);
-        }
+        for (const state of states.values()) wipeKeys(state);
+        await release([...states.values()]);
         states.clear();
       }),
 

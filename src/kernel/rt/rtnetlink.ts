@@ -65,6 +65,9 @@ export interface RtnetlinkService extends Rtnetlink {
   close(): Promise<void>;
 }
 
+/** "ARCT". A device is in this group only for the moment before its deletion. */
+const DOOMED_GROUP = 0x4152_4354;
+
 export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined): RtnetlinkService {
   const socket = openNetlinkSocket(addon, { protocol: NETLINK_ROUTE, netnsPath, strict: true });
 
@@ -272,8 +275,15 @@ export function openRtnetlink(addon: NativeAddon, netnsPath: string | undefined)
     );
   }
 
-  async function deleteLink(index: number): Promise<void> {
-    await change(RTM.deleteLink, 0, linkHeader(index), `delete device ${index}`, linkSchema, {}, ['ENODEV']);
+  /** The kernel waits about 17 ms after each deletion, and only once for a group. */
+  async function deleteLink(...indices: readonly number[]): Promise<void> {
+    const send = (type: number, index: number, value: Of<typeof linkSchema>) =>
+      change(type, 0, linkHeader(index), `delete device ${index || indices}`, linkSchema, value, ['ENODEV']);
+    const [first, second] = indices;
+    if (second !== undefined) {
+      for (const index of indices) await send(RTM.setLink, index, { group: DOOMED_GROUP });
+      await send(RTM.deleteLink, 0, { group: DOOMED_GROUP });
+    } else if (first !== undefined) await send(RTM.deleteLink, first, {});
   }
 
   async function addAddress(linkIndex: number, cidr: string, metric?: number, scope?: number): Promise<void> {

@@ -90,6 +90,22 @@ export function routingCompliance(t: Test, make: MakeSubject): void {
     await refused(t, kernel.rt.addAddress(made.index, '10.0.0.1/33'), 'EINVAL', /10\.0\.0\.1\/33/);
   });
 
+  t.test('several devices go in one request, and no other does', async (t) => {
+    const { kernel, parentIndex } = await make(t);
+    const before = await kernel.rt.links();
+    const indices = [];
+    for (const n of [1, 2, 3]) {
+      const request = { name: `arctic${n}`, parentIndex, mac: `02:00:00:00:00:1${n}`, alias: 'arctic:test' };
+      indices.push((await kernel.rt.createMacvlan(request)).index);
+    }
+    await kernel.rt.deleteLink();
+    for (const _ of ['first', 'again']) await kernel.rt.deleteLink(indices[0], 99_999, indices[2]);
+    t.strictSame(
+      (await kernel.rt.links()).map(({ index }) => index),
+      [...before.map(({ index }) => index), indices[1]],
+    );
+  });
+
   t.test('claims: one that cannot be made is told, and keeps no other from being held', async (t) => {
     const { kernel, parentIndex } = await make(t);
     const mac = '02:00:00:00:00:07';
