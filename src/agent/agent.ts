@@ -3,6 +3,7 @@
 import { release } from 'node:os';
 import type { Logger } from 'pino';
 import type { Cut } from '../../events/log/contract.ts';
+import { GREETINGS } from '../gossip/parameters.ts';
 import { isEphemeral } from '../health/volume.ts';
 import { prepareDirectories } from '../host/requirements.ts';
 import { createSharedAddressWatch } from '../host/shared-address-watch.ts';
@@ -154,6 +155,7 @@ async function assemble(
     const { port } = await undo.start('API', api);
     decisions.watchLicense();
     await enforcement.start();
+    if (countExits(core) > GREETINGS) await enforcement.awaitFirstPasses();
     await peering.start(engines.engine);
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);

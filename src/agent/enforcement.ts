@@ -40,6 +40,9 @@ export type Enforcement = ReturnType<typeof wireEnforcement>;
 
 const INNER_NETWORKS = 'inner_networks';
 
+/** A failing reconciler delays the handshakes no longer. It is below the time that a stop may take. */
+const FIRST_PASSES_MS = 15_000;
+
 export function wireEnforcement(
   core: Core,
   { gossip, addresses, uplinks, enginePaths, location: { isClone } }: Peering,
@@ -240,6 +243,14 @@ export function wireEnforcement(
     hub: desired.hub,
     classes: () => desired.catchUp().then(() => desired.part('firewall').classes),
     firewall: () => desired.catchUp().then(() => desired.part('firewall')),
+    /** A hub's handshakes would otherwise take the thread from the rules, without which they carry nothing. */
+    awaitFirstPasses: (): Promise<unknown> =>
+      new Promise((resolve) => {
+        const cancel = clock.after(settings.observeOnly ? 0 : FIRST_PASSES_MS, () => resolve(undefined));
+        void Promise.all(reconcilers.status().map(({ name }) => reconcilers.applied(name)))
+          .then(cancel)
+          .then(resolve);
+      }),
     async start(): Promise<void> {
       undo.add('inner networks', inner.saved);
       await undo.start('picture of the host', picture);

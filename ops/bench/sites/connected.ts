@@ -85,6 +85,7 @@ export async function measureConnected({
         if (Object.values(await traffic('tally')).every(({ clients }) => clients >= count)) return;
       throw new Error(`branches lack answers: ${JSON.stringify(await traffic('tally'))}`);
     }
+    await hub.settle(WARM_UP_MS);
     await traffic('begin');
     await answered(branches);
     await hub.saveProfile(`first-${branches}`);
