@@ -195,8 +195,10 @@ export function blame(witnesses: Witnesses, loss: Loss): readonly string[] {
       : 0;
   // A peer that is alive and gave no account may be the isolated end just as well.
   const isOpen = loss.peers.some((peer) => !answered(peer, loss) && !isGone(peer, loss));
-  const [first, second] = [...loss.peers, loss.host]
-    .map((member) => ({ member, score: scores.getOrInsertComputed(member, scoreOf) }))
+  const ends = [...loss.peers, loss.host];
+  for (const member of ends) if (!scores.has(member)) scores.set(member, scoreOf(member));
+  const [first, second] = ends
+    .map((member) => ({ member, score: scores.get(member) ?? 0 }))
     .sort((a, b) => b.score - a.score);
   // The other partners may have missed a brief outage, so the loss of one peer does not show which end failed.
   const isBrief = loss.beganBy !== undefined && endOf(loss) - startOf(loss) < PROMPT_MS;
