@@ -64,6 +64,7 @@ try {
   await offices.call('hq', 'POST', '/v1/access-rules', { ...rule, reason: 'administration stays local' });
   await browser.page.goto(browser.url);
   await browser.signIn(identity);
+  await browser.page.locator('.site.hub').getByText('bit/s').waitFor();
   await take('map', 'dark', browser.page);
   await offices.cut('rome');
   await sleep(20_000);
