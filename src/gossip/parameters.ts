@@ -224,7 +224,7 @@ export const SPARES = 2;
 export const spareKeepAlive = (heartbeat: number): number => 4 * heartbeat;
 /** How long a request waits for a spare, ms: one dead spare, and its replacement. */
 export const TAKE_LIMIT = 2 * HANDSHAKE_TIMEOUT;
-/** Held and spliced connections of one peer: `status --all` opens one to each member, 64 at a time. */
+/** Held and spliced connections of one peer: `drift --all` opens one to each member, 64 at a time. */
 export const MOST_HELD = 256;
 /** Between two dials of a peer that is reached in another way, ms. A new generation of spares ends the pause: the line may have changed. */
 export const redialPause = (heartbeat: number, failures: number): number =>
