@@ -61,7 +61,7 @@ t.test('every command with --dry-run shows its effect and changes nothing', asyn
   await run('access deny --from hq --to internet --log-only');
   const closed = /rejected: any -> 172\.16\.1\.0\/24/;
   const gone =
-    /rejected: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> rejected .*released[\s\S]*A specific route/;
+    /rejected: any -> 10\.2\.0\.0\/16 at \S+\n +to paris \(web, reject\) -> rejected .*no gateway connects it[\s\S]*A specific route/;
   const lines: Readonly<Record<string, readonly [string, RegExp]>> = {
     'routes add': [
       '--service web --priority 1 --dest-cidr 10.0.0.0/8',
