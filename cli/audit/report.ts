@@ -25,7 +25,6 @@ import {
   REPORT_HEAD,
   ReportNames,
   type Row,
-  spreadsheetRow,
   wordsOf,
 } from '../../src/audit/report-rows.ts';
 import type { ReportSummary } from '../../src/audit/summary.ts';
@@ -37,6 +36,7 @@ import type { Position } from '../../src/vocabulary/brand.ts';
 import { choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
 import { isAgentEnd } from '../../src/vocabulary/problems.ts';
 import { siteText } from '../../src/vocabulary/sites.ts';
+import { spreadsheetRow } from '../../src/vocabulary/text/spreadsheet.ts';
 import { isoTime } from '../../src/vocabulary/time/hlc.ts';
 import { utcText } from '../../src/vocabulary/time/moment.ts';
 import type { Answer } from '../answers.ts';

@@ -1,5 +1,5 @@
 /** The usage of a host as a table for people, and as CSV. */
-import { spreadsheetRow } from '../../src/audit/report-rows.ts';
+import { spreadsheetRow } from '../../src/vocabulary/text/spreadsheet.ts';
 import { spanText } from '../../src/vocabulary/time/moment.ts';
 import { lengthText } from '../../src/vocabulary/time/period.ts';
 import type { Answer, ItemOf } from '../answers.ts';

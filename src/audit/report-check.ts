@@ -7,6 +7,7 @@ import { hasUnknownWords, narrateAsReleased } from '../../events/old-formats/rep
 import { signatureBytes } from '../../events/proof/ed25519.ts';
 import type { NameOf } from '../../events/text/describe.ts';
 import { narrate } from '../../events/text/narration.ts';
+import { inert } from '../vocabulary/text/spreadsheet.ts';
 import {
   type AuditFilter,
   type ChangeReader,
@@ -22,7 +23,6 @@ import { createDemand, type Listed } from './report-gaps.ts';
 import type { ReadRow } from './report-reader.ts';
 import {
   eventRow,
-  inert,
   isRefusal,
   namesFor,
   REPORT_COLUMNS,

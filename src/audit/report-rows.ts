@@ -1,16 +1,10 @@
 /** The rows of a report. The row of an event follows from the events up to it and carries its hash, so a full export can confirm it. */
 
 import type { AnyEvent, StoredEvent } from '../../events/envelope.ts';
-import {
-  actorName,
-  bootstrapName,
-  describeEvent,
-  type NameOf,
-  printable,
-  REFUSED,
-} from '../../events/text/describe.ts';
+import { actorName, bootstrapName, describeEvent, type NameOf, REFUSED } from '../../events/text/describe.ts';
 import { type FieldChange, fieldsText, type narrate } from '../../events/text/narration.ts';
 import { shapeOf, siteName } from '../vocabulary/text/free-name.ts';
+import { spreadsheetRow } from '../vocabulary/text/spreadsheet.ts';
 import { timeOf } from '../vocabulary/time/hlc.ts';
 import { utcText } from '../vocabulary/time/moment.ts';
 import type { EventBody, Words } from './format.ts';
@@ -29,13 +23,6 @@ export const REPORT_COLUMNS = [
 ] as const;
 
 export type Row = Readonly<Record<(typeof REPORT_COLUMNS)[number], string>>;
-
-/** An apostrophe disarms a formula. Spreadsheets in many locales also start a new cell at a semicolon. */
-export const inert = (cell: string): string => printable(cell).replaceAll(/(^|;)(?=[\s"]*[=+\-@])/g, "$1'");
-
-/** One line of CSV in which no cell is a formula. */
-export const spreadsheetRow = (cells: readonly string[]): string =>
-  `${cells.map((cell) => `"${inert(cell).replaceAll('"', '""')}"`).join(',')}\r\n`;
 
 export const cellsOf = (row: Partial<Row>): readonly string[] =>
   REPORT_COLUMNS.map((column) => row[column] ?? '');

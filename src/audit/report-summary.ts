@@ -4,9 +4,10 @@
  */
 import { hash } from 'node:crypto';
 import type { Signer } from '../../events/proof/ed25519.ts';
+import { inert } from '../vocabulary/text/spreadsheet.ts';
 import type { Statement } from './format.ts';
 import { isExtent, isFilter } from './line.ts';
-import { cellsOf, inert, type Row } from './report-rows.ts';
+import { cellsOf, type Row } from './report-rows.ts';
 
 export const SUMMARY_TYPE = 'report.summary';
 const FORMAT = 'arctic-report/1';

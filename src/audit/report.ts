@@ -7,6 +7,7 @@ import { lossText } from '../../events/text/describe.ts';
 import { narrate } from '../../events/text/narration.ts';
 import type { Work } from '../scheduling/slices.ts';
 import type { Position } from '../vocabulary/brand.ts';
+import { spreadsheetRow } from '../vocabulary/text/spreadsheet.ts';
 import { utcText } from '../vocabulary/time/moment.ts';
 import { lapseText, lengthText, type Period } from '../vocabulary/time/period.ts';
 import type { Annotator, AuditOptions, AuditSource } from './contract.ts';
@@ -21,7 +22,6 @@ import {
   REPORT_HEAD,
   ReportNames,
   type Row,
-  spreadsheetRow,
   wordsOf,
 } from './report-rows.ts';
 import { Annotations, summaryRows } from './report-summary.ts';

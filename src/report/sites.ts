@@ -7,8 +7,8 @@ import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
 import { compareTexts } from '../../projections/verdict/spans.ts';
 import { percentText } from '../audit/report-opening.ts';
-import { spreadsheetRow } from '../audit/report-rows.ts';
 import type { Opening } from '../audit/summary.ts';
+import { spreadsheetRow } from '../vocabulary/text/spreadsheet.ts';
 import { isoTime } from '../vocabulary/time/hlc.ts';
 import type { Findings } from './findings.ts';
 

@@ -10,9 +10,9 @@ import { printable, REFUSED, reasonSuffix } from '../../../events/text/describe.
 import { tellEvent } from '../../../events/text/narration.ts';
 import { happenedAt } from '../../../events/time/event-time.ts';
 import { tellChange } from '../../../projections/history/activity.ts';
-import { spreadsheetRow } from '../../audit/report-rows.ts';
 import { inSlices, nextSlice, type Work } from '../../scheduling/slices.ts';
 import type { Position } from '../../vocabulary/brand.ts';
+import { spreadsheetRow } from '../../vocabulary/text/spreadsheet.ts';
 import { isoTime } from '../../vocabulary/time/hlc.ts';
 import { type Span, utcText } from '../../vocabulary/time/moment.ts';
 import { SPAN } from '../handlers/event-pages.ts';

@@ -1,6 +1,6 @@
 import type { Answer } from '../../../cli/answers.ts';
-import { spreadsheetRow } from '../../audit/report-rows.ts';
 import { HEADLINES, measureText } from '../../vocabulary/text/deviation-text.ts';
+import { spreadsheetRow } from '../../vocabulary/text/spreadsheet.ts';
 import { utcText } from '../../vocabulary/time/moment.ts';
 import type { LogEvent, Network, Past } from '../answers.ts';
 import { Forbidden, saveFile } from '../api.ts';
