@@ -18,7 +18,7 @@ export const RUNNER_SETTINGS: NodeJS.ProcessEnv = { ARCTIC_LAB_RUNTIME: 'dist' }
 /** The other builds that these runs need. */
 export const BUILDS = {
   quick: undefined,
-  slow: [LAST_RELEASE],
+  slow: [],
   gate: [LAST_RELEASE, 'x64', 'arm64'],
   long: [LAST_RELEASE, 'x64', 'arm64'],
 } as const;
