@@ -31,10 +31,11 @@ async function startTraffic(server: Client, clients: readonly Client[]) {
   const execArgv = ['--import=tsx', '--no-warnings'];
   const child = fork(program, [JSON.stringify([server, ...clients])], { execArgv });
   await once(child, 'message');
-  return async (order: Order): Promise<Tally> => {
+  const ask = async (order: Order): Promise<Tally> => {
     child.send(order);
     return (await once(child, 'message'))[0];
   };
+  return Object.assign(ask, { [Symbol.dispose]: () => void child.kill() });
 }
 
 export async function measureConnected({
@@ -78,7 +79,7 @@ export async function measureConnected({
   }
 
   try {
-    const traffic = await startTraffic(lanOf('hq'), await addBranches());
+    using traffic = await startTraffic(lanOf('hq'), await addBranches());
     /** Waits until so many branches have had answers of both protocols. */
     async function answered(count: number): Promise<void> {
       for (const deadline = Date.now() + LIMIT_MS; Date.now() < deadline; await sleep(50))
