@@ -17,7 +17,7 @@ t.test('the steps of .ci/run end before its job does', async (t) => {
   const script = read('.ci/run').replaceAll(/^\s*#.*/gm, '');
   const grace = Number(/--kill-after=(\d+)/.exec(script)[1]);
   const limits = [...script.matchAll(/\b(?:step|tests) (\d+) /g)].map(([, seconds]) => Number(seconds));
-  t.equal(limits.length, 6);
+  t.equal(limits.length, 5);
   const minutes = limits.reduce((sum, seconds) => sum + seconds + grace, 0) / 60;
   // The container and the checkout come first.
   t.ok(minutes + 2 < WORKFLOWS['ci.yml'].jobs.test['timeout-minutes'], `${minutes} minutes`);
