@@ -47,7 +47,7 @@ const offHub = ({ had }: Model, site: Site) => had(`clock far off ${site}`);
 const closedPorts = ({ had }: Model, ...sites: Site[]) =>
   had(...sites.flatMap((site) => [`no UDP ${site}`, `no carrier port ${site}`] as const)).may;
 
-/** client-addresses.md: an exit drops the packets from a network that the client's site lacks. */
+/** one-way.md: an exit drops the packets from a network that the client's site lacks. */
 function foreignAt(model: Model, service: Service, host: Site): Truth {
   const { direct, blocked } = model.fatesOfService(service, 'udp');
   const arriving = (host === service.entry ? [] : workloadsOf(model.plan, service.name)).map((workload) => {

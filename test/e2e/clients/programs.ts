@@ -33,7 +33,7 @@ export function installClients(cwd: string): void {
 
 /** The code block of the manual whose first line names this file, with the lab's places put in. */
 export function recipe(file: string, places: Readonly<Record<string, string>>): string {
-  const page = ['access.md', 'monitoring.md']
+  const page = ['roles.md', 'monitoring.md']
     .map((name) => readFileSync(join(ROOT, 'ops/docs', name), 'utf8'))
     .join('');
   const text = page.split(`# ${file}\n`)[1]?.split('```')[0];

@@ -113,8 +113,8 @@ t.test('audit.md', LIMIT, async (t) => {
   t.match((await run('server', 'cat all.jsonl')).stdout, 'service.created');
 });
 
-t.test('access.md', LIMIT, async (t) => {
-  const page = blocksOf('access.md');
+t.test('roles.md', LIMIT, async (t) => {
+  const page = blocksOf('roles.md');
   const write = (path: string, text: string) =>
     run('sydney', `mkdir -p $(dirname ${path}); cat >${path}`, { input: text });
 

@@ -92,8 +92,8 @@ t.test('tune and limit a branch', LIMIT, async (t) => {
     .lines()
     .filter((one) => one.includes(' calls-')))
     await run('hq', line);
-  await follow('access.md', 'Limit a branch');
-  await follow('access.md', 'Lock a service');
+  await follow('roles.md', 'Limit a branch');
+  await follow('roles.md', 'Lock a service');
   t.match(await shown('services get paris-hq'), { locked: true, bandwidth_limit_mbps: 20 });
   for (const name of ['calls-from-paris', 'calls-to-paris'])
     await run('hq', `arctic services delete ${name} --yes`);
@@ -133,7 +133,7 @@ t.test("change the head office's address", LIMIT, async (t) => {
 
 t.test('replace a stolen gateway', LIMIT, async (t) => {
   const { id } = await shown('peers get rome');
-  await follow('access.md', 'Remove a stolen host', { paris: 'rome', PEER_ID: id });
+  await follow('roles.md', 'Remove a stolen host', { paris: 'rome', PEER_ID: id });
   await isDenied('10.91.5.2');
   await lab.exec('spare', ['ip', 'address', 'add', '10.91.5.1/24', 'dev', 'lan0']);
   await lab.exec('spare-lan', ['sh', '-ec', 'ip address add 10.91.5.2/24 dev eth0']);

@@ -106,9 +106,9 @@ t.test('compose.md', LIMIT, async (t) => {
   t.match(await shown('compose diff'), { effect: { complete: true } });
 });
 
-t.test('client-addresses.md', LIMIT, async (t) => {
+t.test('the client addresses of one-way.md', LIMIT, async (t) => {
   await run('sydney', 'arctic services delete web-reverse --yes; arctic services delete web --yes');
-  await follow(blocksOf('client-addresses.md').lines(), {
+  await follow(blocksOf('one-way.md', 'Keep client addresses').lines(), {
     'test office': 'test office --seconds 1 --megabytes 4',
   });
   await t.resolves(serverSees(CLIENT));
