@@ -125,6 +125,7 @@ import {
   ServiceUnreachable,
   ServiceUpdated,
   SettingsSet,
+  SiteWayChanged,
 } from './catalogue/service.ts';
 import {
   InvitationOverlapsConfirmed,
@@ -654,6 +655,12 @@ export const CATALOGUE = {
     1,
     ServiceExitChanged,
     'This host switched a service to a different exit.',
+  ),
+  'site.way_changed': row(
+    'local',
+    1,
+    SiteWayChanged,
+    "This gateway's traffic to another branch moved to a direct path, or takes the hub for a new reason.",
   ),
   'service.line_tested': row('local', 1, ServiceLineTested, "This host tested the link to a service's exit."),
   'tunnel.passed_by': row(

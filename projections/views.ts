@@ -175,6 +175,8 @@ export interface SiteLayout {
   readonly standby_hub_id?: SiteId;
   /** The pairs of branches with a direct link. Sorted, and absent if there is none. */
   readonly links?: readonly (readonly SiteId[])[];
+  /** Branches look for direct paths by themselves. Absent: only links have one. */
+  readonly direct_paths?: 'auto';
 }
 
 /** A private network that has left a site, and that nobody has released. */

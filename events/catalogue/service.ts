@@ -102,3 +102,8 @@ export const ServiceExitChanged = Type.Object(
   },
   { additionalProperties: false },
 );
+/** The entity is the far site, and `peer_id` its gateway. `reason` is a key of `WAY_REASONS`. */
+export const SiteWayChanged = Type.Object(
+  { peer_id: PeerIdField, reason: Type.String({ pattern: '^[a-z_]{1,40}$' }) },
+  { additionalProperties: false },
+);

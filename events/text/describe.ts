@@ -1,3 +1,4 @@
+import { wayText } from '../../src/vocabulary/direct-paths.ts';
 import { choiceSuffix, choiceText } from '../../src/vocabulary/net/route-choice.ts';
 import { siteText } from '../../src/vocabulary/sites.ts';
 import { ruleText, type WordedRule } from '../../src/vocabulary/text/access-text.ts';
@@ -343,6 +344,7 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
   'service.tunnel_up': (_, entity, name) => `tunnel of service ${name(entity)} up again`,
   'service.exit_changed': (d, entity, name) =>
     `${d.plane === 'tcp' ? 'TCP' : 'non-TCP traffic'} of service ${name(entity)} switched to exit ${name(d.peer_id)}${d.reason === null ? '' : `: ${d.reason}`}`,
+  'site.way_changed': (d, entity, name) => `traffic to site ${name(entity)} ${wayText(d.reason)}`,
   'service.line_tested': (d, entity, name) =>
     `line of service ${name(entity)} to ${name(d.exit_peer_id)} tested: ${figuresText(d)}`,
   'tunnel.passed_by': (_, entity, name) =>

@@ -56,6 +56,7 @@ const RULES: Partial<Record<EventType, Rule>> = {
   'peer.path_restored': SWITCH,
   'peer.standby_began': SWITCH,
   'peer.standby_ended': SWITCH,
+  'site.way_changed': SWITCH,
   'handshake.succeeded': { topic: 'session', free: 6 },
   'handshake.failed': { topic: 'refusal', free: 6 },
   'clock.skew_detected': { topic: 'clock', free: 6 },

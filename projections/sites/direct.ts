@@ -1,0 +1,40 @@
+/** Decides between which gateways a direct path may form by itself. Pure. */
+import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { WayReason } from '../../src/vocabulary/direct-paths.ts';
+import { memoEach } from '../desired/memo.ts';
+import type { Connections, Views } from '../views.ts';
+import { isHub } from './layout.ts';
+import { isToInternet, tableOf } from './table.ts';
+
+/** The branches whose connection to or from the hub has a limit. A second way would double it. */
+const limitedIn = memoEach(
+  ({ byId }: Connections) =>
+    new Set(
+      [...byId.values()]
+        .filter((one) => !one.is_direct && !isToInternet(one) && one.service.bandwidth_limit_mbps > 0)
+        .flatMap(({ from, to }) => [from, to]),
+    ),
+);
+
+/** Whether both are gateways of two connected sites, and neither site is the hub. */
+export function areBranches(views: Pick<Views, 'sites' | 'peers'>, ...gateways: readonly [PeerId, PeerId]) {
+  const sites = views.sites();
+  const [one, other] = gateways.map((id) =>
+    views.peers.get(id)?.membership === 'member' ? tableOf(sites).siteOf(id)?.id : undefined,
+  );
+  const hub = sites.hasTable ? sites.layout?.hub_id : undefined;
+  return new Set([one, other, hub, undefined]).size === 4;
+}
+
+/** For the gateways of two branches. Undefined if the configuration allows the path. A link needs no such permission. */
+export function whyNoPath(
+  views: Pick<Views, 'sites' | 'peers' | 'connections'>,
+  ...gateways: readonly [PeerId, PeerId]
+): WayReason | undefined {
+  const { layout } = views.sites();
+  const peers = gateways.map((id) => views.peers.get(id));
+  if (layout?.direct_paths !== 'auto') return 'off';
+  if (layout.branches_reach === 'hub' && !peers.some((one) => isHub(layout, one?.site_id))) return 'apart';
+  if (peers.some((one) => one?.site_id && limitedIn(views.connections()).has(one.site_id))) return 'limited';
+  return peers.some((one) => one?.uplinks?.length) ? 'uplinks' : undefined;
+}
