@@ -68,8 +68,8 @@ const UPLINKS = {
   'dsl+geo': 'DSL and geostationary',
 };
 const CHART = {
-  direct: 'direct, CUBIC',
-  'direct-bbr': 'direct, BBR',
+  direct: 'plain TCP, CUBIC',
+  'direct-bbr': 'plain TCP, BBR',
   kcptun: 'kcptun',
   arctic: 'Arctic, tcp',
   'arctic-kcp': 'Arctic, kcp',
@@ -99,7 +99,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       pairs(PROGRAM_LINES)
         .map(([line, title]) =>
           markdown(
-            [title, 'Direct CUBIC', 'Direct BBR', 'WireGuard', 'Arctic'],
+            [title, 'Plain CUBIC', 'Plain BBR', 'WireGuard', 'Arctic'],
             pairs(PROGRAMS).map(([work, label]) => [label, ...programRow(read, line, work)]),
           ),
         )
@@ -111,7 +111,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
       const both = (row: string, figure: string) =>
         `${cell(read, row, 'bbr', figure)}, **${cell(read, row, 'auto', figure)}**`;
       return markdown(
-        ['Link (Mbit/s, RTT)', '1 download, Mbit/s', '8 downloads, Mbit/s', 'VoIP RTT under load (p95), ms'],
+        ['WAN (Mbit/s, RTT)', '1 download, Mbit/s', '8 downloads, Mbit/s', 'VoIP RTT under load (p95), ms'],
         pairs(LINKS).map(([line, label]) => [
           label,
           both(`${line} one`, 'down, Mbit/s'),
@@ -127,7 +127,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     write: (read) =>
       JSON.stringify({
         title: 'One download, first 4 s, in Mbit/s',
-        subtitle: 'Link of 200 Mbit/s, loss in both directions. Pale: the range of three rounds.',
+        subtitle: 'WAN of 200 Mbit/s, loss in both directions. Pale: the range of three rounds.',
         line_mbit: 200,
         groups: Object.fromEntries(
           [1, 5, 15].map((loss) => [
@@ -143,7 +143,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     command: `datagrams.ts --lines=${Object.keys(CALL_LINES)} --works=call --seconds=20 --side-by-side=8`,
     write: (read) =>
       markdown(
-        ['RTT, loss', 'Direct', 'Arctic'],
+        ['RTT, loss', 'Without Arctic', 'Arctic'],
         pairs(CALL_LINES).map(([line, label]) => [
           label,
           ...['direct', 'auto'].map((by) => `${cell(read, `${line} call`, by, 'lost or late, %')}%`),
@@ -167,7 +167,7 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
     write: (read) =>
       beside(
         read,
-        { direct: 'Direct', 'haproxy-64k': 'HAProxy TLS', arctic: 'Arctic' },
+        { direct: 'Plain TCP', 'haproxy-64k': 'HAProxy TLS', arctic: 'Arctic' },
         {
           '1 flow, Mbit/s': ['clean/1-flow', 'mbit'],
           '16 flows, Mbit/s': ['clean/16-flows', 'mbit'],
@@ -250,9 +250,9 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         {
           'A small request without Arctic, ms': ['a request, routed', 'ms'],
           'The same through the hub, ms': ['a request, through the hub', 'ms'],
-          'The same over a direct link, ms': ['a request, linked', 'ms'],
+          'The same over a direct path, ms': ['a request, linked', 'ms'],
           'VoIP pause when the hub fails, s': ['the hub dies', 's'],
-          'VoIP pause when the direct link fails, s': ['the link dies', 's'],
+          'VoIP pause when the direct path fails, s': ['the link dies', 's'],
         },
       ),
   },
