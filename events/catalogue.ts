@@ -135,6 +135,7 @@ import {
   ServiceSiteLinkSet,
   SiteCreated,
   SiteDeleted,
+  SiteDirectPathsSet,
   SiteLayoutSet,
   SiteLinkSet,
   SiteLocalNetworksSet,
@@ -371,6 +372,12 @@ export const CATALOGUE = {
     'The hub of the sites was set, and whether branches reach each other.',
   ),
   'site.standby_hub_set': row('config', 1, SiteStandbyHubSet, 'The standby hub of the sites was set.'),
+  'site.direct_paths_set': row(
+    'config',
+    1,
+    SiteDirectPathsSet,
+    'Direct paths between branches were turned on or off.',
+  ),
   'site.link_set': row('config', 1, SiteLinkSet, 'Two branches were linked directly, or unlinked.'),
   'site.services_retired': row(
     'config',

@@ -17,6 +17,7 @@ export const NEW_EVENT_TYPES: ReadonlySet<EventType> = new Set<EventType>([
   'invitation.standby_hub_allowed',
   'network.released',
   'service.connection_set',
+  'site.direct_paths_set',
   'site.networks_declared',
   'site.services_retired',
   'token.revoked',

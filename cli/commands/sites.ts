@@ -60,7 +60,7 @@ const layoutText = ({ layout }: Sites): string =>
     ? 'The sites are not connected.'
     : printable(
         (layout.branches_reach === 'all'
-          ? `Branches reach each other through ${layout.hub}.`
+          ? `Branches reach each other ${layout.direct_paths === 'auto' ? 'on a direct path where they find one, and otherwise ' : ''}through ${layout.hub}.`
           : `Branches reach only ${layout.hub}${layout.standby_hub ? ' and its standby' : ''}.`) +
           (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
@@ -340,6 +340,7 @@ export const connect: Run = (context, input) => {
     hub: input.text('hub'),
     standby_hub: standby === 'none' || standby === '' ? null : standby,
     branches_reach: input.text('branches-reach'),
+    direct_paths: input.text('direct-paths'),
     adopt: input.flag('adopt'),
   };
   return setLayout(

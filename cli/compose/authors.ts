@@ -120,6 +120,7 @@ function undoneBy(
       .map(({ field }) => {
         if (field === 'hub' || field === 'branches_reach') return update('sites', 'hub_id');
         if (field === 'standby_hub') return update('sites', 'standby_hub_id');
+        if (field === 'direct_paths') return update('sites', field);
         if (field === 'links') return update('sites', 'linked');
         if (field === 'networks') return ofGateways('client_networks');
         return field === 'gateways' ? ofGateways('site_id') : update(before.id, field);

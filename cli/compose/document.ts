@@ -1,3 +1,4 @@
+import { DIRECT_PATHS, type DirectPaths } from '../../src/vocabulary/direct-paths.ts';
 import { parseAddress } from '../../src/vocabulary/net/address.ts';
 import type { PeerSettings } from '../../src/vocabulary/peer-settings.ts';
 import { ROUTE_SETTINGS } from '../../src/vocabulary/route-settings.ts';
@@ -28,11 +29,13 @@ export interface ParsedFile {
   readonly peers: readonly ParsedPeer[];
   readonly sites: readonly ParsedSite[] | undefined;
   readonly branches_reach: Placed<BranchReach> | undefined;
+  readonly direct_paths: Placed<DirectPaths> | undefined;
   readonly access: readonly ParsedRule[] | undefined;
   readonly services: readonly ParsedService[];
 }
 
-export interface ParsedSite extends AllPlaced<Omit<SiteSpec, 'branches_reach' | 'keepsGateways'>> {
+export interface ParsedSite
+  extends AllPlaced<Omit<SiteSpec, 'branches_reach' | 'direct_paths' | 'keepsGateways'>> {
   readonly name: Placed<string>;
 }
 
@@ -60,7 +63,16 @@ export interface ParsedRoute
   readonly complete: boolean;
 }
 
-const TOP_KEYS = ['version', 'license', 'peers', 'sites', 'branches_reach', 'access', 'services'] as const;
+const TOP_KEYS = [
+  'version',
+  'license',
+  'peers',
+  'sites',
+  'branches_reach',
+  'direct_paths',
+  'access',
+  'services',
+] as const;
 const PEER_KEYS = [...PEER_ROWS.map(({ field }) => field), 'shared_address'];
 const SERVICE_KEYS = [
   ...new Set(SERVICE_FIELDS.map(({ section, key }) => section ?? key)),
@@ -124,6 +136,9 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   const branches_reach = needed(reader, top, 'branches_reach', 'the file', () =>
     reader.choice(top, 'branches_reach', 'the file', ['all', 'hub'] as const),
   );
+  const direct_paths = needed(reader, top, 'direct_paths', 'the file', () =>
+    reader.choice(top, 'direct_paths', 'the file', DIRECT_PATHS),
+  );
   const accessEntry = top.entries.get('access');
   const access =
     accessEntry &&
@@ -133,7 +148,15 @@ function readTop(reader: Reader, root: YamlNode): ParsedFile | undefined {
   const services = reader
     .list(top.entries.get('services'), 'services')
     .flatMap(({ node, at }, index) => readService(reader, node, at, `services[${index}]`) ?? []);
-  return { license: reader.text(top, 'license', 'the file'), peers, sites, branches_reach, access, services };
+  return {
+    license: reader.text(top, 'license', 'the file'),
+    peers,
+    sites,
+    branches_reach,
+    direct_paths,
+    access,
+    services,
+  };
 }
 
 /** What people call a thing (NameField of the catalogue). */

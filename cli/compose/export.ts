@@ -158,6 +158,7 @@ export const fileData = (spec: ClusterSpec) => ({
   peers: spec.peers.map(peerData),
   ...(spec.sites && { sites: spec.sites.map(siteData) }),
   ...(spec.sites?.some(({ branches_reach }) => branches_reach === 'hub') && { branches_reach: 'hub' }),
+  ...spec.sites?.flatMap(({ direct_paths }) => (direct_paths ? { direct_paths } : []))[0],
   ...(spec.access && { access: spec.access.map(ruleData) }),
   services: servicesData(spec),
 });

@@ -36,6 +36,7 @@ const UNDONE_TYPES = new Set([
     'site.deleted',
     'site.layout_set',
     'site.standby_hub_set',
+    'site.direct_paths_set',
     'site.link_set',
   ],
   ...RULE_ADDED,

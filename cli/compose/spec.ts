@@ -1,5 +1,6 @@
 import type { RuleSettings } from '../../src/commands/access/terms.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
+import type { DirectPaths } from '../../src/vocabulary/direct-paths.ts';
 import { type Choice, choiceOf, choiceSuffix } from '../../src/vocabulary/net/route-choice.ts';
 import { PEER_SETTINGS, type PeerSettings } from '../../src/vocabulary/peer-settings.ts';
 import { ADDED_ROUTE_SETTINGS, type AddedRouteSettings } from '../../src/vocabulary/route-settings.ts';
@@ -34,6 +35,8 @@ export interface SiteSpec extends AddedSiteSettings {
   readonly hub: boolean;
   /** Null except for the hub. The file has it at the top. */
   readonly branches_reach: BranchReach | null;
+  /** Like `branches_reach`. Absent if the file keeps the cluster's value. */
+  readonly direct_paths?: DirectPaths | null | undefined;
   readonly standby_hub?: boolean;
   /** The branches with which it has a direct link. A file may name a link at either end. */
   readonly links?: readonly string[];

@@ -15,6 +15,7 @@ license: license.json
 #     networks: [192.168.100.0/24]
 #     standby_hub: true # takes over from the hub; or links: [rome] for a direct link between two branches
 # branches_reach: all # or hub: branches do not reach each other
+# direct_paths: auto # or off: traffic between branches stays on the hub
 
 peers:
   # The name is what services refer to; the other peers reach the API at the address.

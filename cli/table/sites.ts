@@ -246,6 +246,14 @@ export const SITES: Group = {
           summary: 'Whether branches reach all sites, as they do at first, or only the hub.',
         },
         {
+          name: 'direct-paths',
+          type: 'text',
+          value: 'MODE',
+          choices: ['auto', 'off'],
+          summary:
+            "Whether branches that exchange traffic look for a path without the hub. They do in a new cluster, except with --adopt. 'off' keeps all traffic on the hub, apart from links.",
+        },
+        {
           name: 'adopt',
           type: 'boolean',
           summary:
@@ -256,6 +264,10 @@ export const SITES: Group = {
       examples: [
         { line: 'arctic sites connect --standby-hub dr', says: 'survive the loss of the head office' },
         { line: 'arctic sites connect --branches-reach hub', says: 'keep the branches apart' },
+        {
+          line: 'arctic sites connect --direct-paths off',
+          says: 'filter the traffic between branches at the hub',
+        },
         {
           line: 'arctic sites connect --adopt --dry-run',
           says: 'preview the move of an existing cluster to sites',

@@ -39,6 +39,14 @@ export const SiteLayoutSet = Type.Object({ hub_id: OptionalSite, branches_reach:
 /** The entity is `sites`. */
 export const SiteStandbyHubSet = Type.Object({ standby_hub_id: OptionalSite }, strict);
 
+export const DirectPathsField = Type.Union([Type.Literal('auto'), Type.Literal('off')], {
+  description:
+    '`auto`: branches that exchange traffic look for a direct path. `off`: only linked branches have one.',
+});
+
+/** The entity is `sites`. Without such an event, direct paths are off. */
+export const SiteDirectPathsSet = Type.Object({ direct_paths: DirectPathsField }, strict);
+
 export const SitePairField = Type.Array(SiteIdField, { minItems: 2, maxItems: 2, uniqueItems: true });
 
 /** The entity is `sites`. The last event that names two sites counts, in whatever order it has them. */

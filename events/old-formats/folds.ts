@@ -81,6 +81,7 @@ const RELEASED_FOLDS: readonly (readonly [release: string, fold: number, unread:
       'service.connection_set',
       'site.services_retired',
       'site.networks_declared',
+      'site.direct_paths_set',
       'access.extended_rule_added',
       'access.extended_rule_deleted',
       'access.rule_expired',

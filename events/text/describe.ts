@@ -228,6 +228,8 @@ const SENTENCES: { readonly [T in EventType]: Sentence<T> } = {
       : `sites connected through ${name(d.hub_id)}; branches reach ${d.branches_reach === 'all' ? 'each other' : 'only that site'}`,
   'site.standby_hub_set': (d, _, name) =>
     d.standby_hub_id === null ? 'standby hub removed' : `site ${name(d.standby_hub_id)} is the standby hub`,
+  'site.direct_paths_set': (d) =>
+    `direct paths between branches turned ${d.direct_paths === 'auto' ? 'on' : 'off'}`,
   'site.link_set': (d, _, name) =>
     `sites ${d.site_ids.map((id) => name(id)).join(' and ')} ${d.linked ? 'linked directly' : 'unlinked'}`,
   'site.services_retired': () => 'connections between the sites follow from the table of sites',

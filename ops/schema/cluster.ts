@@ -142,6 +142,12 @@ export const ClusterFile = Type.Object(
         'Whether branches reach all sites, or only the hub. Default: all.',
       ),
     ),
+    direct_paths: Type.Optional(
+      orVariable(
+        Type.Enum(['auto', 'off']),
+        "Whether branches look for a direct path by themselves. A file without the key keeps the cluster's value.",
+      ),
+    ),
     access: Type.Optional(
       Type.Union([Type.Array(AccessRule), Type.Null()], {
         description: 'Who may reach what. A file without this key changes no rule.',

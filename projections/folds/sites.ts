@@ -28,7 +28,9 @@ interface Entry {
   deleted?: Stamp;
 }
 
-type Layout = Registers<EventData['site.layout_set'] & EventData['site.standby_hub_set']>;
+type Layout = Registers<
+  EventData['site.layout_set'] & EventData['site.standby_hub_set'] & EventData['site.direct_paths_set']
+>;
 /** By `pairKey`: whether the two sites are linked. */
 type Links = Registers<Record<string, boolean>>;
 /** By network: the site that it has left, or null once it is released. */
@@ -51,6 +53,7 @@ export class Sites {
     if (event.type === 'site.layout_set')
       write(this.#layout, ['hub_id', 'branches_reach'], event.data, stamp);
     if (event.type === 'site.standby_hub_set') write(this.#layout, ['standby_hub_id'], event.data, stamp);
+    if (event.type === 'site.direct_paths_set') write(this.#layout, ['direct_paths'], event.data, stamp);
     if (event.type === 'site.link_set') {
       const key = pairKey(event.data.site_ids);
       write(this.#links, [key], { [key]: event.data.linked }, stamp);
@@ -99,7 +102,7 @@ export class Sites {
   }
 
   layout(): SiteLayout | undefined {
-    const { hub_id, branches_reach = 'hub', standby_hub_id } = this.#layout.values;
+    const { hub_id, branches_reach = 'hub', standby_hub_id, direct_paths } = this.#layout.values;
     const links = Object.entries(this.#links.values).flatMap(([key, isLinked]) =>
       isLinked ? [key.split(' ') as SiteId[]] : [],
     );
@@ -110,6 +113,7 @@ export class Sites {
           branches_reach,
           links,
           ...(standby_hub_id && { standby_hub_id: standby_hub_id as SiteId }),
+          ...(direct_paths === 'auto' && { direct_paths }),
         };
   }
 

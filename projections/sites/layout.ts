@@ -9,7 +9,7 @@ export const pairKey = (sites: readonly string[]): string => sites.toSorted().jo
 /** Leaves out the deleted sites, and the hub as a standby or as an end of a link. Concurrent changes can give it both roles. */
 export function layoutAmong(stored: SiteLayout | undefined, exists: (id: SiteId) => boolean) {
   if (stored === undefined || !exists(stored.hub_id)) return undefined;
-  const { hub_id, branches_reach, standby_hub_id } = stored;
+  const { hub_id, branches_reach, standby_hub_id, direct_paths } = stored;
   const isBranch = (id: SiteId): boolean => id !== hub_id && exists(id);
   const pairs = (stored.links ?? []).filter((pair) => pair.every(isBranch));
   const links = [...new Map(pairs.map((pair) => [JSON.stringify(pair.toSorted()), pair.toSorted()]))]
@@ -20,6 +20,7 @@ export function layoutAmong(stored: SiteLayout | undefined, exists: (id: SiteId)
     branches_reach,
     ...(standby_hub_id && isBranch(standby_hub_id) && { standby_hub_id }),
     ...(links.length > 0 && { links }),
+    ...(direct_paths === 'auto' && { direct_paths }),
   } as SiteLayout;
 }
 

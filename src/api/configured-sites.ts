@@ -16,6 +16,7 @@ export function shownLayout(views: Views): Static<typeof SiteLayout> | null {
   return {
     ...roles,
     hub: name(roles.hub_id),
+    direct_paths: roles.direct_paths ?? 'off',
     ...(roles.standby_hub_id && { standby_hub: name(roles.standby_hub_id) }),
     ...(links && { links: links.map((pair) => [...pair]) }),
   };

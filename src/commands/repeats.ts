@@ -29,6 +29,8 @@ function rightOf(event: AnyEvent): { readonly right: string; readonly isTaken: b
       return event.data.on_failure && { right: 'bypass', isTaken: event.data.on_failure === 'reject' };
     case 'site.layout_set':
       return { right: 'branches', isTaken: event.data.branches_reach === 'hub' };
+    case 'site.direct_paths_set':
+      return { right: 'direct paths', isTaken: event.data.direct_paths === 'off' };
     case 'access.rule_added':
     case 'access.extended_rule_added':
       return { right: 'access', isTaken: event.data.action !== 'allow' };
@@ -138,6 +140,8 @@ function repeat(
         ? [{ type: event.type, entity, data: { hub_id: layout.hub_id, branches_reach: 'hub' } }]
         : [];
     }
+    case 'site.direct_paths_set':
+      return views.sites().layout?.direct_paths ? [{ type: event.type, entity, data: event.data }] : [];
     case 'service.updated':
       return views.services.get(entity as ServiceId)?.on_failure === 'direct'
         ? [{ type: event.type, entity, data: { on_failure: 'reject' } }]

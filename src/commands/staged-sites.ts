@@ -81,7 +81,10 @@ export function stageSites(base: Views, peers: Views['peers']) {
         if (type === 'site.networks_blocked') blocked.set(cidr, { cidr, site_id: id });
         else blocked.delete(cidr);
     } else if (type === 'site.layout_set' && data.hub_id === null) layout = null;
-    else if (type === 'site.layout_set' || (type === 'site.standby_hub_set' && sites().layout))
+    else if (
+      type === 'site.layout_set' ||
+      ((type === 'site.standby_hub_set' || type === 'site.direct_paths_set') && sites().layout)
+    )
       layout = { ...sites().layout, ...data } as SiteLayout;
     else if (type === 'site.link_set') {
       const present = sites().layout;

@@ -95,9 +95,10 @@ function undoLayout({ before, after, fields }: Change): readonly string[] {
     hub_id: 'hub',
     standby_hub_id: 'standby-hub',
     branches_reach: 'branches-reach',
+    direct_paths: 'direct-paths',
   })
     .filter(([field]) => isOld(field))
-    .map(([field, name]) => flag(name, before[field] ?? 'none'));
+    .map(([field, name]) => flag(name, before[field] ?? (field === 'direct_paths' ? 'off' : 'none')));
   const pairsOf = (row: Change['after']) =>
     ((row?.links ?? []) as string[][]).map((pair) => pair.map(shellWord).join(' '));
   const [was, is] = [pairsOf(before), pairsOf(after)];

@@ -1,5 +1,9 @@
 /** The way of the traffic from a branch to another branch, and the reason for it. */
 
+/** The cluster's setting: whether branches look for a direct path by themselves. */
+export const DIRECT_PATHS = ['auto', 'off'] as const;
+export type DirectPaths = (typeof DIRECT_PATHS)[number];
+
 export const WAY_REASONS = {
   better: 'it is at least as good as the way through the hub',
   quiet: 'the sites have had no traffic lately',

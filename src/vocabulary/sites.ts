@@ -44,7 +44,12 @@ export function siteText(
 }
 
 /** Their entity is `sites`. */
-export const LAYOUT_TYPES = ['site.layout_set', 'site.standby_hub_set', 'site.link_set'];
+export const LAYOUT_TYPES = [
+  'site.layout_set',
+  'site.standby_hub_set',
+  'site.direct_paths_set',
+  'site.link_set',
+];
 
 /** The types of events that can change the networks to which a route with a site leads. */
 export const SITE_TYPES = [

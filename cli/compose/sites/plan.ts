@@ -6,7 +6,7 @@ import type { SiteState } from '../cluster-state.ts';
 import type { SiteSpec } from '../spec.ts';
 import { layoutOf, placeIn } from './spec.ts';
 
-export const LAYOUT_FIELDS = ['hub', 'branches_reach', 'standby_hub', 'links'] as const;
+export const LAYOUT_FIELDS = ['hub', 'branches_reach', 'direct_paths', 'standby_hub', 'links'] as const;
 const FIELDS = [...new Set(['name', ...LAYOUT_FIELDS, ...SITE_SETTINGS.map(({ field }) => field)] as const)];
 /** A site of the cluster lacks a setting that has its default. */
 const CHOICES = new Map<string, Value>(
@@ -119,7 +119,9 @@ function withPlaces(sites: readonly WantedSite[], kept: readonly SiteState[], cu
       };
     }),
   );
-  return sites.map((site) => ({ ...site, ...placeIn(layout, site.name) }));
+  // The agent chooses for sites that it connects for the first time.
+  const direct_paths = [...sites, ...current].find((site) => site.hub && site.direct_paths)?.direct_paths;
+  return sites.map((site) => ({ ...site, ...placeIn(layout, site.name), ...(site.hub && { direct_paths }) }));
 }
 
 /** @throws Failure when a site would have no gateway, or that of a site which stays */

@@ -21,9 +21,10 @@ export function checkSites(
   trial: Trial,
   refuse: Refuse,
 ): readonly SiteSpec[] | undefined {
-  const { sites, branches_reach } = file;
-  if (branches_reach && !sites?.some(({ hub }) => hub?.value))
-    refuse(branches_reach.at, "branches_reach needs a site with 'hub: true'");
+  const { sites, branches_reach, direct_paths } = file;
+  for (const [key, stated] of Object.entries({ branches_reach, direct_paths }))
+    if (stated && !sites?.some(({ hub }) => hub?.value))
+      refuse(stated.at, `${key} needs a site with 'hub: true'`);
   if (sites === undefined) return undefined;
   const [hub, ...rivals] = sites.filter((site) => site.hub?.value);
   for (const rival of rivals)
@@ -47,6 +48,7 @@ export function checkSites(
     return {
       hub: parsed === hub,
       branches_reach: parsed === hub ? layout.branches_reach : null,
+      ...(parsed === hub && direct_paths && { direct_paths: direct_paths.value }),
       gateways,
       shared_address: null,
       networks: [],

@@ -61,6 +61,7 @@ export const placeIn = (
 ) => ({
   hub: layout?.hub_id === id,
   branches_reach: layout?.hub_id === id ? layout.branches_reach : null,
+  direct_paths: layout?.hub_id === id ? (layout.direct_paths ?? ('off' as const)) : null,
   standby_hub: layout?.standby_hub_id === id,
   links: linkedWith(layout, id).flatMap((other) => nameOf(other) ?? []),
 });

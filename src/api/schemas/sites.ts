@@ -1,6 +1,11 @@
 import { Type } from 'typebox';
 import { NameField, PeerIdField, ServiceIdField, SiteIdField } from '../../../events/catalogue/fields.ts';
-import { BranchReachField, CoversField, SitePairField } from '../../../events/catalogue/site.ts';
+import {
+  BranchReachField,
+  CoversField,
+  DirectPathsField,
+  SitePairField,
+} from '../../../events/catalogue/site.ts';
 import {
   ADDED_SITE_SETTINGS,
   type AddedSiteSettings,
@@ -82,6 +87,7 @@ export const SiteLayout = Type.Object(
     hub_id: SiteIdField,
     hub: NameField,
     branches_reach: BranchReachField,
+    direct_paths: DirectPathsField,
     standby_hub_id: Type.Optional(SiteIdField),
     standby_hub: Type.Optional(NameField),
     links: Type.Optional(
@@ -189,6 +195,12 @@ export const ConnectSitesBody = Type.Object(
       }),
     ),
     branches_reach: Type.Optional(BranchReachField),
+    direct_paths: Type.Optional(
+      Type.With(DirectPathsField, {
+        description:
+          'Whether branches look for a direct path by themselves. Default: `auto` when the sites are first connected without `adopt`, and otherwise unchanged.',
+      }),
+    ),
     standby_hub: Type.Optional(
       Nullable(SiteName, {
         description: 'Passes on the traffic of the sites that cannot reach the hub. Null removes it.',

@@ -58,7 +58,7 @@ const SHOWN = {
   ],
   credentials: ['name', 'scopes', 'revoked'],
   sites: ['name', 'shared_address', ...ADDED_SITE_SETTINGS.map(({ field }) => field)],
-  layout: ['hub_id', 'standby_hub_id', 'branches_reach', 'links'],
+  layout: ['hub_id', 'standby_hub_id', 'branches_reach', 'direct_paths', 'links'],
   access_rules: ['action', 'from', 'to', 'protocol', 'ports', 'log_only', 'expires_at'],
   cluster: ['name', 'description'],
   license: ['expires_at', 'max_nodes', 'max_services'],

@@ -10,6 +10,7 @@ import {
 import type { RouteView, SiteView, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
+import type { DirectPaths } from '../../vocabulary/direct-paths.ts';
 import { newRouteKey } from '../../vocabulary/ids.ts';
 import { isNarrowed, isWithin } from '../../vocabulary/net/route-choice.ts';
 import { ALL_SITES, type BranchReach, namesSites } from '../../vocabulary/sites.ts';
@@ -18,12 +19,20 @@ import { shellWord } from '../../vocabulary/text/shell-word.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
 import { isMember, requirePeer } from '../peers.ts';
+import { isBeforeGate } from '../release-gate.ts';
 import { decideUpdateService } from '../services.ts';
 import type { Transaction } from '../staged-views.ts';
 import { bindingEvents } from './binding.ts';
 import { requireHubGateway } from './gateways.ts';
 import { findSite, invalid, requireSite } from './lookup.ts';
-import { linkEvent, setLinks, setStandbyHub, standbyEvent } from './second-paths.ts';
+import {
+  directPathsEvent,
+  linkEvent,
+  setDirectPaths,
+  setLinks,
+  setStandbyHub,
+  standbyEvent,
+} from './second-paths.ts';
 import { createSite, updateSite } from './sites.ts';
 
 export interface LayoutSettings {
@@ -32,6 +41,8 @@ export interface LayoutSettings {
   readonly branches_reach?: BranchReach | undefined;
   /** Null removes it. If it becomes the hub, the former hub takes its place. */
   readonly standby_hub?: string | null | undefined;
+  /** By default `auto` for sites that were not connected, and otherwise unchanged. */
+  readonly direct_paths?: DirectPaths | undefined;
   /** All pairs of branches that have a direct link. */
   readonly links?: readonly (readonly string[])[] | undefined;
   /** Makes a site of every member with client networks, and replaces their address routes. */
@@ -142,6 +153,7 @@ export function* setLayout(
   const isPromoted = layout?.standby_hub_id !== undefined && ends(layout.standby_hub_id);
   yield* add([
     ...(isPromoted ? [standbyEvent(null)] : []),
+    ...(hub === undefined && layout?.direct_paths ? [directPathsEvent('off')] : []),
     ...(layout?.links ?? []).filter((pair) => pair.some(ends)).map((pair) => linkEvent(pair, false)),
   ]);
   if (hub?.id !== layout?.hub_id || (layout !== undefined && branches_reach !== layout.branches_reach))
@@ -152,13 +164,17 @@ export function* setLayout(
   const { standby_hub = former?.gateways.length ? former.id : undefined, links } = settings;
   if (standby_hub !== undefined) yield* setStandbyHub(transaction, standby_hub);
   if (links !== undefined) yield* setLinks(transaction, links);
+  // An adopted cluster already carries traffic, and its operator may filter that at the hub.
+  const isNew = hub && layout === undefined && !settings.adopt && !isBeforeGate(views);
+  const { direct_paths = isNew ? 'auto' : undefined } = settings;
+  if (direct_paths !== undefined) yield* setDirectPaths(transaction, direct_paths);
   if (settings.adopt) yield* adoptServices(transaction, context);
 }
 
 /** The layout after a command that has named a part of it. */
 export function namedLayoutEvents(
   views: Views,
-  { hub, branches_reach, standby_hub }: LayoutSettings,
+  { hub, branches_reach, standby_hub, direct_paths }: LayoutSettings,
 ): readonly AnyNewEvent[] {
   const { layout } = views.sites();
   if (layout === undefined) return [];
@@ -166,5 +182,8 @@ export function namedLayoutEvents(
   return [
     ...((hub ?? branches_reach) ? [{ type: 'site.layout_set', entity: 'sites', data } as const] : []),
     ...(standby_hub === undefined ? [] : [standbyEvent(layout.standby_hub_id ?? null)]),
+    ...(direct_paths === undefined || isBeforeGate(views)
+      ? []
+      : [directPathsEvent(layout.direct_paths ?? 'off')]),
   ];
 }

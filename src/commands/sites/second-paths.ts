@@ -1,10 +1,11 @@
-/** Decides on the standby hub and the direct links. Run it in `changingSites`. */
+/** Decides on the standby hub, direct paths and links. Run it in `changingSites`. */
 
 import type { AnyNewEvent } from '../../../events/envelope.ts';
 import { pairKey } from '../../../projections/sites/layout.ts';
 import type { SiteLayout, Views } from '../../../projections/views.ts';
 import type { Work } from '../../scheduling/slices.ts';
 import type { SiteId } from '../../vocabulary/brand.ts';
+import type { DirectPaths } from '../../vocabulary/direct-paths.ts';
 import type { DecisionContext } from '../decision.ts';
 import { requireChangeable } from '../gate.ts';
 import { requirePeer } from '../peers.ts';
@@ -16,6 +17,12 @@ export const standbyEvent = (standby_hub_id: SiteId | null): AnyNewEvent => ({
   type: 'site.standby_hub_set',
   entity: 'sites',
   data: { standby_hub_id },
+});
+
+export const directPathsEvent = (direct_paths: DirectPaths): AnyNewEvent => ({
+  type: 'site.direct_paths_set',
+  entity: 'sites',
+  data: { direct_paths },
 });
 
 export const linkEvent = (sites: readonly SiteId[], linked: boolean): AnyNewEvent => ({
@@ -45,6 +52,12 @@ export function* setStandbyHub({ views, add }: Transaction, named: string | null
     );
   for (const id of site?.gateways ?? []) requireHubGateway(requirePeer(views, id));
   yield* add([standbyEvent(site?.id ?? null)]);
+}
+
+export function* setDirectPaths({ views, add }: Transaction, wanted: DirectPaths): Work {
+  if (wanted === (views.sites().layout?.direct_paths ?? 'off')) return;
+  requireLayout(views, '/direct_paths');
+  yield* add([directPathsEvent(wanted)]);
 }
 
 function requireBranches(views: Views, named: readonly string[], pointer: string): readonly SiteId[] {
