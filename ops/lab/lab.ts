@@ -30,6 +30,7 @@ import {
   writeRecord,
 } from './namespaces.ts';
 import { type ExecOptions, type ExecResult, execIn, type LabProcess, spawnIn } from './process.ts';
+import { planRouters, type Routers, startRouters } from './routers.ts';
 import { type HostPlan, type LabHost, type LinkPlan, planTopology, type TopologyPlan } from './topology.ts';
 import { until } from './until.ts';
 import { filterSources } from './uplinks.ts';
@@ -79,6 +80,8 @@ export interface LabOptions {
    * away from the site.
    */
   readonly uplinks?: Readonly<Record<string, readonly (LinkOptions | 'wire')[]>>;
+  /** Makes the agents sites, and puts these behind NAT routers of their own (routers.ts). */
+  readonly routers?: Routers;
 }
 
 export interface Lab {
@@ -187,7 +190,7 @@ function emulatorOptions({ priorityDscp, rewindToMs }: LinkOptions): string[] {
   );
 }
 
-function emulatorArguments(link: LinkOptions): string[] {
+export function emulatorArguments(link: LinkOptions): string[] {
   return [
     link.rateMbit,
     link.delayMs,
@@ -220,8 +223,9 @@ function emulatedLinks(plan: TopologyPlan, { link, uplinks = {} }: LabOptions, s
 export async function createLab(options: LabOptions = {}): Promise<Lab> {
   sweepDeadLabs();
   const agentNames = options.agents ?? ['entry', 'exit'];
-  const sites = options.sites || options.uplinks !== undefined;
-  const plan = planTopology(agentNames, sites, (agent) => options.uplinks?.[agent]?.length ?? 1);
+  const sites = options.sites || options.uplinks !== undefined || options.routers !== undefined;
+  const bare = planTopology(agentNames, sites, (agent) => options.uplinks?.[agent]?.length ?? 1);
+  const plan = options.routers ? planRouters(bare, agentNames, options.routers) : bare;
   if (options.link !== undefined && agentNames.length !== 2 && !sites)
     throw new Error('an emulated link joins two agents');
   const emulated = emulatedLinks(plan, options, agentNames[1]);
@@ -393,6 +397,7 @@ export async function createLab(options: LabOptions = {}): Promise<Lab> {
     }
     await Promise.all(plan.hosts.map((one) => ipBatch(addressing(one), namespaceOf(one.name))));
     if (options.uplinks) await filterSources(lab, Object.keys(options.uplinks));
+    if (options.routers) await startRouters(lab, options.routers);
   } catch (error) {
     await lab.destroy();
     throw error;

@@ -52,8 +52,9 @@ export function createNat(lab: Lab, agents: readonly string[]): Nat {
   function ruleset(): string {
     const [inward, outward, accepted, dropped]: [string[], string[], string[], string[]] = [[], [], [], []];
     for (const site of sites) {
-      const [line, device, inside, outside] = [lineOf(site), deviceOf(site), insideOf(site), addressOf(site)];
+      const line = lineOf(site);
       if (line === 'public') continue;
+      const [device, inside, outside] = [deviceOf(site), insideOf(site), addressOf(site)];
       const neighbours = sites.filter((other) => addressOf(other) === outside).map(deviceOf);
       const own = `{ ${neighbours.join(', ')} }`;
       const arriving = `iifname != ${own} ip daddr ${outside}`;
