@@ -237,6 +237,8 @@ const ALONE = [
   'e2e/cluster/seeds',
   'e2e/history/why-slow.long',
   'e2e/membership/convergence-crowd.long',
+  'e2e/topologies/direct',
+  'e2e/topologies/direct.long',
   'e2e/topologies/second-paths',
 ];
 

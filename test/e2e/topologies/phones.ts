@@ -33,8 +33,10 @@ export const ONE_WAY_RULES = FLOWS.filter(({ kind }) => kind !== 'trunk' && kind
 
 const now = () => Number(process.hrtime.bigint()) / 1e9;
 
-export async function startPhones(t: Test, { lab, lanOf }: Awaited<ReturnType<typeof createSites>>) {
-  const ends = FLOWS.flatMap(({ kind, from, to, family, port }) => {
+/** Leaves out the flows of a site that the lab lacks. */
+export async function startPhones(t: Test, { lab, lanOf, names }: Awaited<ReturnType<typeof createSites>>) {
+  const flows = FLOWS.filter(({ from, to }) => names.includes(from) && names.includes(to));
+  const ends = flows.flatMap(({ kind, from, to, family, port }) => {
     const [protocol, ...roles] = KINDS[kind];
     return roles.map((role, at) => ({
       name: `${kind}:${from}-${to}:${role}@${[from, to][at]}`,
