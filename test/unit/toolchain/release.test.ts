@@ -57,7 +57,7 @@ t.test('TESTED.txt tells what the gate has proved from what only the soak covers
   ];
   const list = testedList(root, candidate, demandResults(root, record), record);
   t.match(list, `Arctic 2.1.0, commit ${sh(root, 'git rev-parse HEAD')}\n`);
-  t.match(list, '\n  long tier: 7 passed, 7.0 min, 3.5 min of CPU\n');
+  t.match(list, '\n  long tier: 8 passed, 8.0 min, 4.0 min of CPU\n');
   t.match(list, '\n  with new seeds: 1 passed on this code\n');
   const [gate, soak] = list
     .split('\nRelease gate\n')[1]
