@@ -21,6 +21,7 @@ import { printable } from '../output/terminal.ts';
 import type { Input } from '../parse/input.ts';
 import { flagValues, nothingToChange } from '../parse/setting-flags.ts';
 import { siteDeletionNotes, ungroupedNotes } from '../text/access-changes.ts';
+import { pairText } from '../text/ways.ts';
 import { revokedLine, warnOfKept } from './replace.ts';
 import { noteHiddenStandby } from './site-links.ts';
 
@@ -60,7 +61,9 @@ const layoutText = ({ layout }: Sites): string =>
     ? 'The sites are not connected.'
     : printable(
         (layout.branches_reach === 'all'
-          ? `Branches reach each other ${layout.direct_paths === 'auto' ? 'on a direct path where they find one, and otherwise ' : ''}through ${layout.hub}.`
+          ? layout.direct_paths === 'auto'
+            ? `Branches reach each other on a direct path, or else through ${layout.hub}.`
+            : `Branches reach each other through ${layout.hub}. Direct paths are off.`
           : `Branches reach only ${layout.hub}${layout.standby_hub ? ' and its standby' : ''}.`) +
           (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
@@ -125,7 +128,8 @@ export const list: Run = async (context) => {
     ],
     'No sites.',
   );
-  if (answer.layout?.branches_reach === 'hub') context.terminal.note(layoutText(answer));
+  if (answer.layout?.branches_reach === 'hub' || answer.layout?.direct_paths === 'off')
+    context.terminal.note(layoutText(answer));
   noteBlocked(context, answer);
   return EXIT.success;
 };
@@ -141,7 +145,7 @@ async function settingsOf(client: Client, input: Input, gateways = input.list('g
   };
 }
 
-const show = ({ output }: Context, site: Site) =>
+const show = ({ output }: Context, site: Answer<'GET /v1/sites/:id'>) =>
   output.fields(site, [
     ['Site', site.name],
     ['Networks', spelledNetworks(site).join(', ')],
@@ -154,7 +158,16 @@ const show = ({ output }: Context, site: Site) =>
       ? []
       : [['Connections', site.services.map(({ name }) => name).join(', ')] as const]),
     ['State', stateText(site)],
+    ...(site.ways ?? []).map((one) => ['Traffic', pairText(one)] as const),
   ]);
+
+export const get: Run = async (context, input) => {
+  const client = await context.client();
+  const answer = await readSites(client);
+  await show(context, await client.get(`/v1/sites/${pick('site', input.arg(0), answer.sites)}`));
+  context.terminal.note(layoutText(answer));
+  return EXIT.success;
+};
 
 /** Only the firewall of the host that answers is known. */
 async function noteInternet({ terminal }: Context, client: Client, site: Site): Promise<void> {

@@ -20,6 +20,7 @@ import {
 import { siteTable } from '../text/sites.ts';
 import { entry } from '../text/story.ts';
 import { waitingHostText } from '../text/waiting-hosts.ts';
+import { waySections } from '../text/ways.ts';
 import { statusAt } from './status-at.ts';
 
 export const status: Run = async (context, input) => {
@@ -40,7 +41,7 @@ export const status: Run = async (context, input) => {
   const { output, clock } = context;
   const isText = output.format === 'table';
   const state = await client.get('/v1/status', { query: { details: details || all || !isText } });
-  const { story, sites } = state;
+  const { story, sites, ways } = state;
 
   const now = clock.now();
   const isWhole = details || since !== undefined;
@@ -84,6 +85,7 @@ export const status: Run = async (context, input) => {
             },
           ]
         : []),
+      ...waySections(ways, details),
       ...parts.filter(({ entries }) => !isBySite || entries.length > 0),
       ...hostSections(view, all, !isBySite || all),
       ...recent,
@@ -92,7 +94,7 @@ export const status: Run = async (context, input) => {
   }
   const own = isText ? {} : await ownAnswers(client, state, await readActivity());
   await output.either(
-    { ...own, story, ...(sites && { sites }), ...(all && { members: memberAnswers(state) }) },
+    { ...own, story, ...(sites && { sites, ways }), ...(all && { members: memberAnswers(state) }) },
     screen,
   );
   return all && state.members.some(isSilent) ? EXIT.connection : EXIT.success;

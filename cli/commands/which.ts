@@ -3,6 +3,7 @@ import { seenInstead, seenText } from '../../projections/sites/real-addresses.ts
 import { throughHubs } from '../../projections/verdict/hubs.ts';
 import { siteServiceIds } from '../../projections/verdict/roster.ts';
 import { faultOfPeriod, withFaults, withoutLocal } from '../../projections/verdict/verdict.ts';
+import { verdictText } from '../../projections/verdict/words.ts';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import { choiceSuffix, isExcepted } from '../../src/vocabulary/net/route-choice.ts';
 import { isPosition } from '../../src/vocabulary/time/moment.ts';
@@ -36,6 +37,24 @@ const REASONS = {
   other_traffic: 'only for that traffic; query with --protocol and --port',
   excepted: 'lists this address as an exception',
 } as const;
+
+const isDirect = ({ flow }: Which['now']): boolean => flow?.way?.way === 'direct';
+
+/** The transport and the round trip of the service are those of its way to the hub. */
+function directText({ at, verdict, now }: Which): string | undefined {
+  const rtt = now.flow?.way?.rtt_ms;
+  const carried = `encrypted on a direct path${rtt == null ? '' : `, round trip ${Math.round(10 * rtt) / 10} ms`}`;
+  // With `at`, the verdict is that of the past.
+  return isDirect(now) ? (at === null ? verdictText(verdict, carried) : carried) : undefined;
+}
+
+/** The reason for the hub, unless the configuration leaves the pair no choice. */
+const wayLines = ({ flow }: Which['now'], isAlways = false): readonly string[] =>
+  flow?.way &&
+  flow.outcome === 'allowed' &&
+  (isAlways || (flow.way.way === 'hub' && flow.way.reason !== 'off'))
+    ? [`Traffic to site ${flow.to_site} ${flow.way.text}`]
+    : [];
 
 /** The present result, unless the verdict of the entry's service says it better. */
 function settledText({ host, now: { flow, access }, service, verdict }: Which): string | undefined {
@@ -74,7 +93,9 @@ function describe(
   const way =
     now.route === null || service === null
       ? `not through Arctic; ${stopped ?? local ?? "the host's own routing applies"}`
-      : `${condition}${verdictLine(throughHubs(withoutLocal(service.verdict), service.id, hubs.now), service, protocol)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
+      : isDirect(now)
+        ? `${condition}${directText(answer)} (service ${now.route.service})`
+        : `${condition}${verdictLine(throughHubs(withoutLocal(service.verdict), service.id, hubs.now), service, protocol)} (service ${now.route.service} to ${fallback ?? now.route.target_peer})`;
   const { text } = verdict;
   const passed = hubs.past.transits.map(
     ({ hub, onward_service }) => `, through the hub ${hub} (service ${onward_service})`,
@@ -91,6 +112,7 @@ function describe(
     ...others.map((other) => entry(`${pathText(other)} (${reasonOf(other)})`, columns)),
     ...(other_count > others.length ? [`  ... and ${other_count - others.length} more`] : []),
     ...decisionLines(access, columns),
+    ...wayLines(past ?? now, true).map(heading),
     ...((past?.route && period !== undefined) ||
     period ||
     ((isDenied || verdict.cause === 'local_network') && at !== null)
@@ -144,7 +166,9 @@ function describeSites(
   const cidr = now.route?.dest_cidr ?? '';
   const far = sites.find(({ networks }) => networks.includes(cidr));
   if (far === undefined) return undefined;
-  const verdict = throughHubs(withoutLocal(service.verdict), service.id, hubs);
+  const verdict = isDirect(now)
+    ? answer.verdict
+    : throughHubs(withoutLocal(service.verdict), service.id, hubs);
   const exit = siteOf(verdict.exits?.tcp);
   const path = exit === undefined ? '' : exit === far ? ', direct' : `, through ${exit.name}`;
   const isDown = verdict.faults.some(
@@ -153,7 +177,7 @@ function describeSites(
   );
   const way = isDown
     ? `${FATES[verdict.faults[0]?.traffic ?? 'refused']}: site ${far.name} cannot be reached`
-    : verdictLine(verdict, service, protocol);
+    : (directText(answer) ?? verdictLine(verdict, service, protocol));
   const settled = settledText(answer);
   const traffic = `${address}${choiceSuffix({ protocol, ports: port?.toString() })}${from === null ? '' : ` from ${from}`}`;
   const heading = (text: string) => entry(text, columns, '');
@@ -163,6 +187,7 @@ function describeSites(
     ),
     ...decisionLines(now.access, columns),
     heading(`Now: ${settled ?? `${from === null ? '' : `if its packets reach ${host}, `}${way}`}`),
+    ...(isDown ? [] : wayLines(now, settled !== undefined)).map(heading),
     ...chain
       .filter(({ way }) => !isDown && !['carried', 'delivered', 'unknown'].includes(way))
       .map(({ hub, text }) => heading(`Then at ${hub}: ${text}`)),
@@ -209,10 +234,12 @@ export const which: Run = async (context, input) => {
   const hubsIn = (range: { since: string; until: string }, service_id: string | undefined) =>
     service_id === undefined ? NO_HUBS : askHubs(client, client, { ...traffic, ...range, service_id });
   const [past, now] = await Promise.all([
-    own.at !== null && own.verdict.exits
+    own.at !== null && own.verdict.exits && !isDirect(own.past ?? own.now)
       ? hubsIn({ since: own.at, until: own.at }, own.past?.route?.service_id)
       : NO_HUBS,
-    own.service?.verdict.exits && own.now.flow?.outcome !== 'denied' ? hubsIn(NOW, own.service.id) : NO_HUBS,
+    own.service?.verdict.exits && own.now.flow?.outcome !== 'denied' && !isDirect(own.now)
+      ? hubsIn(NOW, own.service.id)
+      : NO_HUBS,
   ]);
   const counted = far?.periods ?? [];
   const period =

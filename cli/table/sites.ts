@@ -64,6 +64,16 @@ export const SITES: Group = {
       load: async () => (await commands()).list,
     },
     {
+      name: 'sites get',
+      summary: 'Show a site, and the way of its traffic to other branches.',
+      args: [SITE],
+      examples: [
+        { line: 'arctic sites get paris', says: 'its direct paths, and why other traffic takes the hub' },
+      ],
+      json: { api: 'SiteWithWays' },
+      load: async () => (await commands()).get,
+    },
+    {
       name: 'sites create',
       changes: true,
       summary: 'Create a site, also before its gateway exists.',

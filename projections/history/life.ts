@@ -334,7 +334,12 @@ export function* lifeOf(log: History & DampedLog, nameOf: NameOf, question: Life
   }
   yield* reviewJoins();
   // The outages of a service belong to its own life, not to that of its routes and networks.
-  for (const { id: entity } of typeof of === 'string' ? [] : of)
+  // A gateway's life also has the ways of this host's traffic to its site.
+  const observed =
+    typeof of === 'string'
+      ? []
+      : [...of.map(({ id }) => id), ...entities.values().filter((id) => id.startsWith('site_'))];
+  for (const entity of new Set(observed))
     for (const pages of [withoutRepeats(log, log.pages({ entity, stream: 'local' })), dampedOf(log, entity)])
       for (const page of pages) {
         for (const event of page) if (!isRoutine(event)) keep({ event, ms: happenedAt(log, event) });

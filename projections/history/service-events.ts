@@ -25,7 +25,7 @@ export const CONNECTION_TYPES = [
     'site.services_retired',
     'site.settings_set',
     'peer.site_set',
-    ...LAYOUT_TYPES,
+    ...LAYOUT_TYPES.filter((type) => type !== 'site.direct_paths_set'),
   ],
   ...['service.connection_set', 'service.deleted'],
 ];

@@ -1,4 +1,5 @@
 /** Indexes the answers of a host and of the entries by site, for site-states.ts. Pure. */
+import type { SiteWay } from '../../src/vocabulary/direct-paths.ts';
 import type { Fault, Verdict } from '../../src/vocabulary/verdict.ts';
 import { type SiteList, siteServiceIds } from './roster.ts';
 import type { ClusterIncident } from './story.ts';
@@ -48,6 +49,8 @@ export interface SiteInput extends SiteList {
   readonly services: readonly Service[];
   /** They date an outage better than the last contact does. */
   readonly incidents?: readonly ClusterIncident[];
+  /** Of the asked host. */
+  readonly ways?: readonly SiteWay[] | undefined;
 }
 
 /** A gateway that is reached through another member is up. Null if this host cannot tell. */
@@ -61,7 +64,7 @@ function isUp(peer: Peer | undefined): boolean | null {
 export const isOutage = ({ cause, protocols }: Fault): boolean =>
   cause === 'exit_down' && protocols === 'all';
 
-export function indexSites({ layout, sites, peers, services, incidents = [] }: SiteInput) {
+export function indexSites({ layout, sites, peers, services, incidents = [], ways = [] }: SiteInput) {
   const peerOf = new Map(peers.map((one) => [one.id, one]));
   const byId = new Map(sites.map((one) => [one.id, one]));
   const siteOf = new Map(sites.flatMap((site) => site.gateways.map(({ id }) => [id, site])));
@@ -90,6 +93,7 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
   const ownLink = from.get(own?.id ?? '')?.find(({ to_id }) => to_id === layout?.hub_id);
   const leadsTo = new Map(between.map(({ name, target_peer_id }) => [name, siteOf.get(target_peer_id)?.id]));
   const atHub = Map.groupBy(ownLink?.faults ?? [], ({ hub }) => leadsTo.get(hub?.service ?? ''));
+  const direct = new Map(ways.flatMap((one) => (one.reason === 'better' ? [[one.site_id, one]] : [])));
   const incidentsAt = Map.groupBy(incidents, ({ site_ids: [member = ''] }) => siteOf.get(member)?.id);
 
   /**
@@ -98,14 +102,15 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
    */
   function outageOf(id: string): Fault | undefined {
     const inward = to.get(id) ?? [];
-    if (inward.some(({ exit_id }) => exit_id === id) || ownLink?.exit_id === id) return undefined;
+    if (direct.has(id) || inward.some(({ exit_id }) => exit_id === id) || ownLink?.exit_id === id)
+      return undefined;
     const beyond = atHub.get(id)?.find(isOutage);
     const witnesses = new Set([
       ...inward.map(({ from_id }) => from_id),
       ...(beyond ? [ownLink?.exit_id] : []),
     ]);
-    const direct = inward.flatMap(({ faults }) => faults).find((one) => !one.hub && isOutage(one));
-    return witnesses.size > 1 ? (direct ?? beyond) : undefined;
+    const seen = inward.flatMap(({ faults }) => faults).find((one) => !one.hub && isOutage(one));
+    return witnesses.size > 1 ? (seen ?? beyond) : undefined;
   }
   const outages = new Map(sites.map(({ id }) => [id, outageOf(id)]));
 
@@ -141,6 +146,8 @@ export function indexSites({ layout, sites, peers, services, incidents = [] }: S
       const gateway = inUse(byId.get(id));
       return gateway === undefined || isGatewayUp(gateway) === false || outages.get(id) !== undefined;
     },
+    /** This host's direct path to the site, while its traffic takes it. */
+    directTo: (id: string) => direct.get(id),
     outageOf: (id: string) => outages.get(id),
     from: (id: string): readonly JudgedLink[] => from.get(id) ?? [],
     to: (id: string): readonly JudgedLink[] => to.get(id) ?? [],

@@ -154,7 +154,7 @@ function healthOf(site: Site, index: SiteIndex): Health {
   }
   return (
     ofLostGateways(site, gateway, index) ??
-    (isUnrelated ? byHub(site, gateway, index) : undefined) ??
+    (isUnrelated && !index.directTo(site.id) ? byHub(site, gateway, index) : undefined) ??
     ofLostLinks(site, index) ??
     ofGateway(site, gateway, index) ??
     (hubs.every(isLost) ? health('no_hub') : undefined) ??
@@ -199,6 +199,8 @@ function isUnconfirmed(site: Site, { own, hubs, from, inUse, peerOf }: SiteIndex
 function pathOf(site: Site, index: SiteIndex): Pick<SiteState, 'path' | 'rtt_ms'> {
   const { id } = site;
   const { own, ownLink, to, nameOf } = index;
+  const direct = index.directTo(id);
+  if (direct) return { path: ['direct', ...otherLinks(id, id, index)].join(', '), rtt_ms: direct.rtt_ms };
   if (id === own?.id) return { path: null, rtt_ms: null };
   const link = to(id).find(({ from_id }) => from_id === own?.id) ?? ownLink;
   const exit = link?.exit_id ?? undefined;

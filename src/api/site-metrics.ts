@@ -24,6 +24,7 @@ function statesOf(context: ApiContext): readonly SiteState[] {
   const nowOf = servicesNow(context);
   return siteStates({
     ...siteListOf(context),
+    ways: context.siteWays?.(),
     peers: views.peers
       .list()
       .map((peer) => ({ ...peerStatus(context, peer), uplink_states: paths.uplinksOf(peer.id) })),
@@ -117,6 +118,12 @@ export function registerSiteMetrics(context: ApiContext): void {
       statesNow().flatMap(({ name: site, rtt_ms }): Sample[] =>
         rtt_ms === null ? [] : [[{ site }, rtt_ms / 1_000]],
       ),
+  );
+  gauge(
+    'arctic_direct_paths',
+    'The other branches that this gateway now reaches on a direct path, without the hub.',
+    [],
+    () => [[{}, context.siteWays?.().filter(({ reason }) => reason === 'better').length ?? 0]],
   );
   gauge(
     'arctic_service_site',

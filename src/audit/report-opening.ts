@@ -133,9 +133,9 @@ function access({ rules, routes, more_routes, matrix }: Opening): Html {
       html`${short(rule.number === null ? '' : String(rule.number))}<td>${rule.text}${rule.number === null && note(rule.key === INTERNET_ONLY ? INTERNET_NOTE : 'Branches reach only the hub. A route below to a network of another branch is an exception.')}</td>${grantCells(rule)}`,
   );
   const routeRows = routes.map((route) => {
-    const { entry, exit, flows, count } = route;
+    const { entry, exit, flows, count, may_be_direct } = route;
     const more = count > flows.length && ` and ${count - flows.length} more`;
-    return html`<th class="name">${entry}</th><td>${flows.join('; ')}${more}${flows.join() !== `site ${exit}` && note(`through ${exit}`)}</td>${grantCells(route)}`;
+    return html`<th class="name">${entry}</th><td>${flows.join('; ')}${more}${flows.join() !== `site ${exit}` && note(`through ${exit}${may_be_direct ? ', or on a direct path' : ''}`)}</td>${grantCells(route)}`;
   });
   return html`<h2>Who could reach what, and who approved it?</h2>
 <p>A site reaches the destinations of its routes, unless a deny rule matches the connection and no allow rule does.</p>

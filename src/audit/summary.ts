@@ -82,6 +82,8 @@ const OpeningFields = Type.Object({
       service_id: Text,
       entry: Text,
       exit: Text,
+      /** Its traffic to other branches could take a direct path instead of the exit. */
+      may_be_direct: Type.Optional(Type.Literal(true)),
       flows: Type.Array(Text),
       count: Type.Integer(),
       ...Grant,

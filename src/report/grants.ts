@@ -7,7 +7,7 @@ import { createInviters } from '../../projections/history/inviter.ts';
 import { lasts, overlapOf } from '../../projections/history/stretches.ts';
 import type { RouteTerms, Term, Terms } from '../../projections/history/terms.ts';
 import type { Opening } from '../audit/summary.ts';
-import { siteText } from '../vocabulary/sites.ts';
+import { ALL_SITES, siteText } from '../vocabulary/sites.ts';
 import { ruleText } from '../vocabulary/text/access-text.ts';
 import { isoTime, timeOf } from '../vocabulary/time/hlc.ts';
 import { type Findings, MAX_ENTRIES } from './findings.ts';
@@ -24,6 +24,18 @@ export function grantsOf(
   const { nameOf } = createDirectory(log, fold);
   const invitationBehind = createInviters(log);
   const wasInForce = (term: Term<unknown>): boolean => lasts(overlapOf(term, range));
+
+  const directPaths = log
+    .read({ types: ['site.direct_paths_set'] })
+    .flatMap(({ type, data, hlc }) =>
+      type === 'site.direct_paths_set' ? { ...data, from: timeOf(hlc) } : [],
+    )
+    .sort((a, b) => a.from - b.from)
+    .map((one, at, all) => ({ ...one, until: all[at + 1]?.from ?? range.until }))
+    .filter(({ direct_paths }) => direct_paths === 'auto');
+  const mayBeDirect = (term: Term<RouteTerms>): boolean =>
+    term.value.destination === ALL_SITES &&
+    directPaths.some((one) => lasts(overlapOf(one, overlapOf(term, range))));
 
   function grantOf({ from, until, event, endedBy }: Term<unknown>, reason?: string | null) {
     const invitation = invitationBehind(event);
@@ -74,6 +86,7 @@ export function grantsOf(
       return {
         ...{ service_id, entry: siteOf(entry), exit: siteOf(exit) },
         ...{ flows: group.slice(0, MAX_FLOWS).map(({ value }) => flowOf(value)), count: group.length },
+        ...(group.some(mayBeDirect) && { may_be_direct: true as const }),
         ...grantOf(first),
       };
     }),

@@ -5,6 +5,7 @@ import { networksEverNamed } from '../../../projections/history/named-networks.t
 import { formerNetworks } from '../../../projections/sites/blocked.ts';
 import { connectionsIn } from '../../../projections/sites/stored-connections.ts';
 import { isToInternet } from '../../../projections/sites/table.ts';
+import { pairWays } from '../../../projections/verdict/site-ways.ts';
 import type { InvitationView, SiteView, Views } from '../../../projections/views.ts';
 import { requireRulesSurvive } from '../../commands/access/real-addresses.ts';
 import type { DecisionContext } from '../../commands/decision.ts';
@@ -39,6 +40,7 @@ import {
   UpdateSiteBody,
 } from '../schemas/sites.ts';
 import { blockedGateways, type WhyClosed } from '../state/blocked-gateways.ts';
+import { waysOf } from '../state/ways.ts';
 import { servicesNow } from '../verdicts.ts';
 import { LAST_COPY_MS, removal, removePeer } from './peers.ts';
 
@@ -174,7 +176,9 @@ export function siteEndpoints(app: App, context: ApiContext): void {
 
   app.get('/v1/sites/:id', { schema: { params: SiteParams } }, async ({ params }) => {
     const site = requireSite(views, params.id);
-    return sitePresenter(context, await reportsOf([site]))(site);
+    const [whyClosed, reported] = await Promise.all([reportsOf([site]), waysOf(context, site.gateways)]);
+    const ways = pairWays(views.sites(), reported).filter(({ site_ids }) => site_ids.includes(site.id));
+    return { ...sitePresenter(context, whyClosed)(site), ...(ways.length > 0 && { ways }) };
   });
 
   app.put('/v1/sites/:id', { schema: { params: SiteParams, body: UpdateSiteBody } }, async (request) => {

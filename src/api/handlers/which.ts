@@ -1,4 +1,5 @@
 /** Answers what happens to one flow. Any member answers for the gateway of the client's site. */
+
 import { Type } from 'typebox';
 import type { SparedPart } from '../../../projections/desired/local-networks.ts';
 import {
@@ -11,6 +12,7 @@ import {
 import { networksAt } from '../../../projections/history/host-networks.ts';
 import { routingOf } from '../../../projections/history/routing.ts';
 import { serviceFor } from '../../../projections/lookup.ts';
+import { shownWay } from '../../../projections/verdict/site-ways.ts';
 import { UNROUTED, withoutLocal } from '../../../projections/verdict/verdict.ts';
 import { inSlices } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
@@ -20,10 +22,11 @@ import type { ApiContext, App, LogContext } from '../context.ts';
 import { TrafficQuery, trafficIn } from '../http/addresses.ts';
 import { clientGone } from '../http/client-gone.ts';
 import { Moment, momentIn } from '../http/moment.ts';
-import { type Flow, judge, outcomeOf, takenIn, verdictOf } from '../past/which.ts';
+import { type Flow, judge, onDirectPath, outcomeOf, takenIn, verdictOf } from '../past/which.ts';
 import { serviceResource, shownOf } from '../resources.ts';
 import { strict } from '../schemas/fields.ts';
 import { blockedGateways } from '../state/blocked-gateways.ts';
+import { waysOf } from '../state/ways.ts';
 import { servicesNow } from '../verdicts.ts';
 import { chainOf } from './chain.ts';
 
@@ -58,7 +61,10 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
   const { context, traffic, via, facts, signal } = asked;
   const { log, views, projections, directory } = context;
   const { head } = log;
-  const { found, access, ends, isHere, ...judged } = await inSlices(judge(log.origin, asked, views), signal);
+  const { found, access, ends, between, isHere, ...judged } = await inSlices(
+    judge(log.origin, asked, views),
+    signal,
+  );
   const { winner, local } = found;
   // Only this host knows the networks that it has protected without an event.
   const remembered =
@@ -69,17 +75,25 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
   const configured: FlowFate = block
     ? { outcome: 'denied', text: blockedText(block), needs: [] }
     : judged.fate;
+  const ways = agent && between && (await waysOf(agent, [ends.entry_id])).get(ends.entry_id);
+  const seen = ways?.find(({ site_id }) => site_id === between?.far.id);
+  const way = ways && (seen ?? between?.unobserved);
+  const direct = seen?.reason === 'better' ? seen : undefined;
   const isDown = (id: PeerId) =>
     id !== log.origin && agent !== undefined && shownOf(agent.peerSide.observed(id)).state === 'unreachable';
   const onTheWay = [...new Set(configured.needs.flatMap(({ gateways }) => gateways))];
   const whyClosed = agent ? await blockedGateways(agent, onTheWay) : () => undefined;
-  const fate = withOutages(configured, isDown, whyClosed);
+  const needs = configured.needs.filter(({ directions }) => !direct || !directions.includes('transit'));
+  const fate = withOutages({ ...configured, needs }, (id) => isDown(id) && id !== direct?.peer_id, whyClosed);
   const taking =
     isHere && (await inSlices(serviceFor(views, log.origin, traffic, facts.networks, found), signal));
+  const ofService = agent && taking && withoutLocal(servicesNow(agent)(taking.service).verdict);
   const verdict =
     verdictOf(fate, isHere) ??
-    (agent && taking
-      ? withoutLocal(servicesNow(agent)(taking.service).verdict)
+    (ofService
+      ? direct
+        ? onDirectPath(ofService, direct.peer_id)
+        : ofService
       : (takenIn(found) ?? UNROUTED));
   const source = { log, history: projections.history, nameOf: directory.nameOf };
   const brief = ({ routes: _routes, ...rest }: ReturnType<typeof serviceResource>) => rest;
@@ -87,7 +101,7 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
     verdict,
     now: {
       ...routingOf(source, found, head, (event) => projections.contestedFields(event), access),
-      flow: { ...ends, ...outcomeOf(fate, verdict) },
+      flow: { ...ends, ...outcomeOf(fate, verdict), ...(way && { way: shownWay(way) }) },
     },
     service: agent && winner ? brief(serviceResource(agent, winner.service)) : null,
     local: local
@@ -95,7 +109,7 @@ async function answerNow(asked: Asked, agent: ApiContext | undefined) {
       : block
         ? fate.text
         : (!winner && farLocalText(views, ends.entry_id, traffic)) || null,
-    ...(agent && isHere && fate.outcome !== 'denied'
+    ...(agent && isHere && !direct && fate.outcome !== 'denied'
       ? await inSlices(chainOf(agent, traffic, found, via), signal)
       : { onward: null, next: null }),
   };

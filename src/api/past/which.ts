@@ -1,14 +1,18 @@
 /** The fate of one flow in a state of the configuration, and at a past moment. */
+
 import { upTo } from '../../../events/time/two-times.ts';
 import { lookUpAccess } from '../../../projections/access/lookup.ts';
 import { entryOf, siteAt } from '../../../projections/flow/entry.ts';
 import { type EntryFacts, type FlowFate, fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
+import { branchFlowOf } from '../../../projections/flow/way.ts';
 import { namedPeriod } from '../../../projections/history/history-periods.ts';
 import { networksAt } from '../../../projections/history/host-networks.ts';
 import { pastAt } from '../../../projections/history/past.ts';
 import { instant, periodsOf, verdictsAt } from '../../../projections/history/periods.ts';
 import { routingAt } from '../../../projections/history/routing.ts';
+import { waysAt } from '../../../projections/history/ways.ts';
 import { type Lookup, lookUpRoute, type Question, serviceFor } from '../../../projections/lookup.ts';
+import { shownWay } from '../../../projections/verdict/site-ways.ts';
 import {
   NOT_YET,
   takenLocally,
@@ -52,7 +56,8 @@ export function* judge(host: PeerId, { traffic, via, facts }: Flow, state: Views
       (traffic.source ? siteAt(state, traffic.source, true) : state.sites().get(peer?.site_id))?.name ?? null,
     to_site: siteAt(state, traffic.destination)?.name ?? null,
   };
-  return { found, access, fate, ends, isHere: entry === host };
+  const between = via || fate.outcome !== 'allowed' ? undefined : branchFlowOf(state, entry, traffic, found);
+  return { found, access, fate, ends, between, isHere: entry === host };
 }
 
 const onlyEntryKnows = verdictFrom({ faults: [], exits: null });
@@ -87,6 +92,15 @@ export function takenIn({ local }: Lookup) {
   return takenLocally({ ...localLapse({ ...network, on_failure: service.on_failure }), since: null });
 }
 
+const isOfExit = (cause: Period['cause']): boolean => cause === 'exit_down' || cause === 'tunnel_blocked';
+
+/** A direct path needs no hub, so the faults on the way to the hub do not concern its traffic. */
+export const onDirectPath = ({ faults }: Verdict, far: string): Verdict =>
+  verdictFrom({
+    faults: faults.filter(({ cause }) => !isOfExit(cause)),
+    exits: { tcp: far, tunnel: far, fallback: null },
+  });
+
 type FlowThen = Flow & { readonly at: PastMoment };
 
 /** As this host's own log has it. */
@@ -99,7 +113,7 @@ async function recordedAt({ log, history, directory, now }: PastContext, { at, .
   const { judged, past, late } = await routingAt(source, at, (state) =>
     work(judge(log.origin, asked, state)),
   );
-  const { found, fate, ends, isHere } = judged;
+  const { found, fate, ends, between, isHere } = judged;
   const flow = { ...ends, ...outcomeOf(fate) };
   const isFuture = 'first' in at && at.first > now + MAX_SKEW_MS;
   const given = verdictOf(fate, isHere);
@@ -121,11 +135,15 @@ async function recordedAt({ log, history, directory, now }: PastContext, { at, .
   const { periods } = await work(
     periodsOf(log, { services, network: traffic.destination, counts, ...instant(at) }),
   );
-  const period = gravest(periods);
+  const moment = 'position' in at ? at : { position: log.positionAt(at.last), ms: at.last };
+  const seen = between && waysAt(log, moment)(between.far.id);
+  const [way, direct] = [seen ?? between?.unobserved, seen?.reason === 'better' ? seen : undefined];
+  const period = gravest(direct ? periods.filter(({ cause }) => !isOfExit(cause)) : periods);
   const ofService = found.local ? undefined : (await work(verdictsAt(log, services, at))).get(id ?? '');
-  const recorded = takenIn(found) ?? (ofService && withoutLocal(ofService));
+  const ofFlow = ofService && direct ? onDirectPath(ofService, direct.peer_id) : ofService;
+  const recorded = takenIn(found) ?? (ofFlow && withoutLocal(ofFlow));
   return {
-    past: { ...past, flow: { ...ends, ...outcomeOf(fate, recorded) } },
+    past: { ...past, flow: { ...ends, ...outcomeOf(fate, recorded), ...(way && { way: shownWay(way) }) } },
     late,
     period: period ? namedPeriod(log, directory.nameOf, period) : null,
     verdict: recorded ? (isFuture ? NOT_YET : recorded) : UNROUTED,

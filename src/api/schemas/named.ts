@@ -31,6 +31,6 @@ export * from './reconcilers.ts';
 export * from './replay.ts';
 export * from './routes.ts';
 export * from './services.ts';
-export { ConnectSitesBody, JoinSiteBody, Site, SiteBody, Sites } from './sites.ts';
+export { ConnectSitesBody, JoinSiteBody, Site, SiteBody, Sites, SiteWithWays } from './sites.ts';
 export * from './timeline.ts';
 export * from './traffic.ts';

@@ -50,7 +50,7 @@ import { Reconcilers } from './reconcilers.ts';
 import { Replayed, ReplayVerified, StateCompared } from './replay.ts';
 import { LocalNetworks, Route, RoutesAdded } from './routes.ts';
 import { ReversedService, Service, WayBack } from './services.ts';
-import { Site, Sites } from './sites.ts';
+import { Site, Sites, SiteWithWays } from './sites.ts';
 import { ClusterState } from './state.ts';
 import {
   TimelineDifference,
@@ -369,7 +369,7 @@ export const OPERATIONS = {
     summary: 'Show a site',
     lane: 'list',
     scope: 'peers.read',
-    answers: { 200: Site },
+    answers: { 200: SiteWithWays },
   },
   'PUT /v1/sites/:id': {
     id: 'updateSite',

@@ -13,6 +13,7 @@ import { HistoryPeriods, Period } from './periods.ts';
 import { ChoiceFields } from './routes.ts';
 import { Service } from './services.ts';
 import { SiteStates } from './site-states.ts';
+import { PairWays, Way } from './site-ways.ts';
 import { Verdict } from './verdict.ts';
 
 const Count = Type.Integer({ minimum: 0, description: 'The total number. The list may be shorter.' });
@@ -133,6 +134,7 @@ const Flow = Type.Object(
     to_site: Nullable(Type.String({ description: 'The site that has the address.' })),
     outcome: FlowOutcome,
     text: Type.String(),
+    way: Type.Optional(Way),
   },
   {
     ...strict,
@@ -349,6 +351,7 @@ export const Status = Type.Object(
     services: Nullable(Type.Array(ServiceBrief)),
     activity: Nullable(Activity),
     sites: SiteStates,
+    ways: PairWays,
     incidents: Incidents,
     story: Story,
   },

@@ -13,6 +13,7 @@ import {
   type ListEdits,
 } from '../../vocabulary/site-settings.ts';
 import { CidrText, Nullable, settingFields, strict } from './fields.ts';
+import { PairWays } from './site-ways.ts';
 
 export const SiteName = Type.With(NameField, {
   description: 'The name or ID of a site.',
@@ -73,6 +74,7 @@ export const Site = Type.Object(
   },
   strict,
 );
+export const SiteWithWays = Type.Object({ ...Site.properties, ways: PairWays }, strict);
 /** Without the contact with its gateways. */
 export const ConfiguredSite = Type.Object(
   {

@@ -1,4 +1,5 @@
 /** The present state of the cluster, and the reports of the members from which an agent builds it. */
+
 import { Type } from 'typebox';
 import { PeerIdField, ServiceIdField } from '../../../events/catalogue/fields.ts';
 import { LicenseState } from '../../../events/catalogue/license.ts';
@@ -10,6 +11,7 @@ import { WaitingHost } from './invitations.ts';
 import { Path, UplinkHealth } from './paths.ts';
 import { OverUplinks, Peer } from './peers.ts';
 import { SiteStates } from './site-states.ts';
+import { PairWays, ReportedWay } from './site-ways.ts';
 import { Resumption } from './traffic.ts';
 import { Verdict } from './verdict.ts';
 
@@ -59,6 +61,7 @@ export const HostReport = Type.Object({
   ...RepairedFields,
   peers: Type.Optional(ReportedPeers),
   resumption: Type.Optional(Resumption),
+  ways: Type.Optional(Type.Array(ReportedWay)),
 });
 
 const observed = {
@@ -142,6 +145,7 @@ export const ClusterState = Type.Object(
     license_state: LicenseState,
     summary: Nullable(Type.String(), { description: 'How many sites are connected. Null without sites.' }),
     sites: SiteStates,
+    ways: PairWays,
     members: Type.Array(Member),
     services: Nullable(Type.Array(Service), {
       description:

@@ -35,6 +35,7 @@ const StateQuery = Type.Object(
 
 const WITHOUT_PEERS = {
   sites: undefined,
+  ways: undefined,
   story: undefined,
   members: [],
   problems: [],

@@ -15,6 +15,7 @@ import { evaluate } from '../../health/evaluate.ts';
 import type { Facts } from '../../health/facts.ts';
 import { atOnce, type Work } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
+import { type SiteWay, wayOf } from '../../vocabulary/direct-paths.ts';
 import { problemOf } from '../../vocabulary/problems.ts';
 import { countedLapse } from '../../vocabulary/time/period.ts';
 import { factsOf } from '../conditions.ts';
@@ -32,7 +33,7 @@ const REFRESH_MS = { counting: 20_000, steady: 600_000 };
 /** The round trip of an idle service is announced again after this time, because a changed heartbeat is twice as long. */
 const IDLE_RTT_MS = 600_000;
 /** They keep a branch's report within `maxReportLength`, and a hub's heartbeat within `MAX_RATES`. */
-const MAX_SENT = { conditions: 40, repairs: 20, rates: 2_000 };
+const MAX_SENT = { conditions: 40, repairs: 20, rates: 2_000, ways: 100 };
 
 export const EMPTY_REPORT: Report = {
   ...{ conditions: [], lost: [], uplinks: [], services: [], passed: [] },
@@ -43,6 +44,7 @@ export const EMPTY_REPORT: Report = {
 export function* reportOf(context: ApiContext, facts: Facts, findings: readonly Finding[]): Work<Report> {
   const { log, clock, identity, peerSide, paths, traffic } = context;
   const repairs = yield* recentRepairs(log, { after: log.positionAt(clock.now() - HOUR_MS) }, clock.now());
+  const ways = context.siteWays?.() ?? [];
   return {
     conditions: findings.map(conditionResource).map(({ remedy: _, ...one }) => one),
     lost: (facts.peers ?? [])
@@ -79,6 +81,7 @@ export function* reportOf(context: ApiContext, facts: Facts, findings: readonly 
       return fallbacks || own.length > 0 ? { id, name, state, ...known } : [];
     }),
     resumption: resumptionOf(traffic.stats()),
+    ...(ways.length > 0 && { ways: [...ways] }),
   };
 }
 
@@ -132,6 +135,15 @@ function sharedWith({ views, identity }: ApiContext, asker: PeerId, { conditions
   });
 }
 
+/** A search is no news, so a pair keeps its last reason for the hub meanwhile. At the limit, the direct paths stay. */
+function settledWays(ways: readonly SiteWay[], earlier: readonly SiteWay[] = []): SiteWay[] {
+  const onHub = new Map(earlier.flatMap((one) => (one.reason === 'better' ? [] : [[one.site_id, one]])));
+  return ways
+    .flatMap((one) => (one.reason === 'searching' ? (onHub.get(one.site_id) ?? []) : one))
+    .sort((a, b) => wayOf(a.reason).localeCompare(wayOf(b.reason)) || a.site_id.localeCompare(b.site_id))
+    .slice(0, MAX_SENT.ways);
+}
+
 /** The parts of a report whose change the full members must learn at once. */
 const outlineOf = ({ conditions, lost, uplinks, services, repaired_count, peers, resumption }: Report) => [
   conditions.map(({ code, severity, subject }) => [code, severity, subject]),
@@ -160,16 +172,27 @@ export function createReporter(context: ApiContext): Reporter {
     if (!facts.agent?.bootstrapped) return false;
     const problems = findings.filter(({ severity, deviation }) => severity !== 'info' || deviation);
     const sent = isLimited(views, identity.peerId) ? problems.slice(0, MAX_SENT.conditions) : problems;
-    const report = atOnce(reportOf(context, facts, sent));
+    const { ways: seen = [], ...report } = atOnce(reportOf(context, facts, sent));
+    const ways = settledWays(seen, last?.report.ways);
     report.repaired.splice(MAX_SENT.repairs);
     const faults = report.services.flatMap((one) => one.faults);
     // The configuration decides to which services a fault is passed back.
-    const outline = [outlineOf(report), faults.length > 0 && projections.digest()];
+    const outline = [
+      outlineOf(report),
+      faults.length > 0 && projections.digest(),
+      ways.map(({ peer_id, reason }) => [peer_id, reason]),
+    ];
     const hasChanged = !isDeepStrictEqual(outline, last?.outline);
     const refreshMs = REFRESH_MS[faults.some(({ counted }) => counted) ? 'counting' : 'steady'];
     const at = clock.monotonic();
     if (hasChanged || at - (last?.at ?? 0) >= refreshMs)
-      last = { report, outline, at, status: sha256(JSON.stringify([report, outline])).slice(0, 12) };
+      last = {
+        report: { ...report, ...(ways.length > 0 && { ways }) },
+        outline,
+        at,
+        // The figures of the ways change all the time, so only their outline counts.
+        status: sha256(JSON.stringify([report, outline])).slice(0, 12),
+      };
     return hasChanged;
   }
 

@@ -1,7 +1,10 @@
 /** The state of the cluster at a past moment, from the history of the cluster and this host's own record. */
+
 import { pastAt } from '../../../projections/history/past.ts';
+import { waysAt } from '../../../projections/history/ways.ts';
 import { siteServiceIds } from '../../../projections/verdict/roster.ts';
 import { siteStates } from '../../../projections/verdict/site-states.ts';
+import { pairWays } from '../../../projections/verdict/site-ways.ts';
 import { verdictFrom } from '../../../projections/verdict/verdict.ts';
 import type { ServiceView } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
@@ -89,7 +92,9 @@ export async function pastState(context: ApiContext, at: Reached, reader: Reader
       heard.get(id)?.state === 'available' && heard.get(id)?.gateway_ids.length === 1 ? 'member' : null,
     is_local: id === self && contact === 'active',
   }));
-  const sites = layout && siteStates({ ...list, peers, services: joined, incidents });
+  const wayTo = waysAt(context.log, { ...at, ms });
+  const ways = all.flatMap(({ id }) => wayTo(id) ?? []).filter(({ reason }) => reason !== 'quiet');
+  const sites = layout && siteStates({ ...list, peers, services: joined, incidents, ways });
   const siteServices = siteServiceIds(list);
   const services = joined
     .filter(({ id }) => details || !siteServices.has(id))
@@ -113,6 +118,7 @@ export async function pastState(context: ApiContext, at: Reached, reader: Reader
     });
   return {
     sites,
+    ...(sites && { ways: pairWays(then.sites(), new Map([[self, ways]])) }),
     members,
     services,
     story,

@@ -1,4 +1,5 @@
 /** Builds the present state of the cluster from this host's own report and those that it holds of the other members. */
+
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import { isLimited } from '../../../projections/roles.ts';
 import { evidenceOf } from '../../../projections/verdict/evidence.ts';
@@ -6,6 +7,7 @@ import { incidentsOf, worstFirst } from '../../../projections/verdict/incidents.
 import { storyOf } from '../../../projections/verdict/merge.ts';
 import { rosterOf, siteServiceIds } from '../../../projections/verdict/roster.ts';
 import { siteStates } from '../../../projections/verdict/site-states.ts';
+import { pairWays } from '../../../projections/verdict/site-ways.ts';
 import type { Transit } from '../../../projections/verdict/transit.ts';
 import type { PeerView, ServiceView } from '../../../projections/views.ts';
 import { isMember } from '../../commands/peers.ts';
@@ -156,9 +158,10 @@ function* stateFrom(
     const bits_per_second = here ? Math.round(1e6 * (here.download.mbps + here.upload.mbps)) : announced;
     return { service, atEntry, verdict, round_trip_ms, bits_per_second };
   });
+  const ways = pairWays(views.sites(), new Map([...reports].map(([id, one]) => [id, one.ways ?? []])));
   const sites = list.layout
     ? siteStates({
-        ...{ ...list, peers, incidents: story.incidents },
+        ...{ ...list, peers, incidents: story.incidents, ways: own.ways },
         services: joined.map(({ service, atEntry, verdict, ...rate }) => ({
           ...{ ...service, ...rate },
           verdict: atEntry && verdict,
@@ -245,7 +248,7 @@ function* stateFrom(
   const ofHosts = <One>(partOf: (report: Report) => readonly One[]) =>
     [...reports].flatMap(([id, report]) => partOf(report).map((one) => ({ ...one, host: nameOf(id) })));
   return {
-    ...{ sites, members, story },
+    ...{ sites, members, story, ...(sites && { ways }) },
     services: joined
       .filter(({ service }) => details || !siteServices.has(service.id))
       .map(serviceRow)

@@ -1,8 +1,10 @@
-/** Another member's report is input. A member speaks only for its own end of its own services. */
+/** Another member's report is input. A member speaks only for its own end of its own services and ways. */
+
 import { namedExits } from '../../../projections/desired/relevant.ts';
+import { areBranches } from '../../../projections/sites/direct.ts';
 import type { PeerView, Views } from '../../../projections/views.ts';
 import type { HeldReport } from '../../gossip/contract.ts';
-import type { ServiceId } from '../../vocabulary/brand.ts';
+import type { PeerId, ServiceId } from '../../vocabulary/brand.ts';
 import { exceededJsonLimit } from '../../vocabulary/json-limits.ts';
 import { printable } from '../../vocabulary/text/printable.ts';
 import { fitsSchema } from '../auth/answer-schema.ts';
@@ -30,6 +32,11 @@ export function readReport(views: Views, peer: PeerView, { report: held }: HeldR
   const serviceOf = (id: string | undefined) => views.services.get(id as ServiceId);
   return {
     ...report,
+    ways: (report.ways ?? []).filter(
+      ({ site_id, peer_id }) =>
+        views.peers.get(peer_id as PeerId)?.site_id === site_id &&
+        areBranches(views, peer.id, peer_id as PeerId),
+    ),
     services: report.services.flatMap((row) => {
       const service = serviceOf(row.id);
       const side = service?.source_peer_id === peer.id ? 'entry' : 'exit';

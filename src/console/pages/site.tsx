@@ -2,6 +2,7 @@
 
 import { roundTripText } from '../../../events/text/uplink-text.ts';
 import type { SiteState } from '../../../projections/verdict/site-states.ts';
+import type { PairWay } from '../../../projections/verdict/site-ways.ts';
 import { inOrder } from '../../../projections/verdict/story-text.ts';
 import { lengthText } from '../../audit/html.ts';
 import { percentText } from '../../audit/report-opening.ts';
@@ -86,7 +87,15 @@ function Gateways({
   );
 }
 
-function Links({ site, lines }: { readonly site: SiteState; readonly lines: readonly SiteLine[] }) {
+function Links({
+  site,
+  lines,
+  ways,
+}: {
+  readonly site: SiteState;
+  readonly lines: readonly SiteLine[];
+  readonly ways: readonly Pick<PairWay, 'sites' | 'way' | 'text'>[];
+}) {
   const own = lines
     .filter(({ ends }) => ends.includes(site))
     .sort((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
@@ -115,6 +124,13 @@ function Links({ site, lines }: { readonly site: SiteState; readonly lines: read
               );
             })}
           </Table>
+          {ways
+            .filter(({ way }) => way === 'hub')
+            .map(({ sites, text }) => (
+              <p key={sites.join()} class="muted">
+                {sites.join(' to ')} {text}.
+              </p>
+            ))}
         </div>
       )}
     </section>
@@ -214,7 +230,7 @@ export function SitePage({ network, past }: { readonly network: Network; readonl
   const { data: state, error } = useClusterState(true);
   if (!api.may('peers.read')) return <NeedsScope scope="peers.read" />;
   if (state === undefined) return <Pending error={error} />;
-  const { sites = [], members, story } = state;
+  const { sites = [], ways = [], members, story } = state;
   const map = network.site_map;
   const site = sites.find(({ id }) => id === place.focus);
   const settings = map?.sites.find(({ id }) => id === place.focus);
@@ -247,7 +263,11 @@ export function SitePage({ network, past }: { readonly network: Network; readonl
       <div class="parts">
         <Networks settings={settings} />
         <Gateways {...{ site, settings, members }} />
-        <Links site={site} lines={linesOf(sites, map?.layout.links)} />
+        <Links
+          site={site}
+          lines={linesOf(sites, map?.layout.links, ways)}
+          ways={ways.filter(({ site_ids }) => site_ids.includes(site.id))}
+        />
         <AccessRules site={site.id} />
         {site.gateways.map(({ id, name }) => (
           <AccessLog key={id} host={id} name={name} />

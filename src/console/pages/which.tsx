@@ -107,6 +107,7 @@ export function WhichPage({ network }: { readonly network: Network }) {
             </h2>
           </div>
           <p>{found.flow.text}</p>
+          {found.flow.way && <p>The traffic {found.flow.way.text}.</p>}
           {rule && (
             <p class="muted">
               {namedRuleText(rule)}{' '}

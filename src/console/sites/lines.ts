@@ -11,6 +11,12 @@ export interface SiteLine {
   readonly bits_per_second: number;
 }
 
+interface Way {
+  readonly site_ids: readonly string[];
+  readonly way: string;
+  readonly rtt_ms: number | null;
+}
+
 export const LINE_TONES: Readonly<Record<SiteLine['state'], string>> = {
   down: 'down',
   'in use': 'degraded',
@@ -23,16 +29,18 @@ const keyOf = (...ids: readonly (string | null)[]): string => ids.toSorted().joi
 const hasLinks = ({ state }: SiteState): boolean =>
   !['no_gateway', 'not_connected', 'waiting'].includes(state);
 
-/** @param direct the pairs of branches that have a direct link */
+/** @param linked the pairs of branches that have a link */
 export function linesOf(
   sites: readonly SiteState[],
-  direct: readonly (readonly string[])[] = [],
+  linked: readonly (readonly string[])[] = [],
+  ways: readonly Way[] = [],
 ): readonly SiteLine[] {
   const byId = new Map(sites.filter(hasLinks).map((site) => [site.id, site]));
   const [hub, standby] = ['hub', 'standby_hub'].map((role) => sites.find((one) => one.role === role));
   const links = sites.flatMap((site) => site.links);
   const between = Map.groupBy(links, ({ from_id, to_id }) => keyOf(from_id, to_id));
   const carried = Map.groupBy(links, ({ from_id, exit_id }) => keyOf(from_id, exit_id));
+  const inUse = new Map(ways.flatMap((one) => (one.way === 'direct' ? [[keyOf(...one.site_ids), one]] : [])));
   // The hub also tries its standby for a branch that is down, and nothing arrives there.
   const detours = new Set(
     links
@@ -42,6 +50,7 @@ export function linesOf(
   );
 
   function stateOf(key: string, ends: SiteLine['ends'], kind: SiteLine['kind']): SiteLine['state'] {
+    if (inUse.has(key)) return 'up';
     const own = between.get(key) ?? [];
     const isEnd = (state: SiteState['state']) => ends.some((site) => site.state === state);
     // An entry needs some seconds to give up an exit that has died.
@@ -55,7 +64,9 @@ export function linesOf(
 
   const pairs = [
     ...[...byId.keys()].map((id) => ['hub', hub?.id, id] as const),
-    ...direct.map(([a, b]) => ['direct', a, b] as const),
+    ...[...linked, ...inUse.values().map(({ site_ids }) => site_ids)].map(
+      ([a, b]) => ['direct', a, b] as const,
+    ),
     ...[...byId.keys()].map((id) => ['standby', standby?.id, id] as const),
   ];
   const lines = new Map<string, SiteLine>();
@@ -68,7 +79,7 @@ export function linesOf(
     const own = state === 'down' ? [] : (carried.get(key) ?? []);
     lines.set(key, {
       ...{ key, ends: [a, b], kind, state },
-      rtt_ms: own.find(({ rtt_ms }) => rtt_ms !== null)?.rtt_ms ?? null,
+      rtt_ms: own.find(({ rtt_ms }) => rtt_ms !== null)?.rtt_ms ?? inUse.get(key)?.rtt_ms ?? null,
       bits_per_second: own.reduce((sum, one) => sum + one.bits_per_second, 0),
     });
   }

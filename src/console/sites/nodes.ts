@@ -113,10 +113,12 @@ export function linesBetween(
   { site_map }: Network,
   state: State,
 ): readonly MapLine[] {
-  const links = linesOf(state.sites ?? [], site_map?.layout.links).map(({ ends, state, ...line }) => ({
-    ...{ ...line, tone: LINE_TONES[state] },
-    ends: ends.map(({ id }) => id),
-  }));
+  const links = linesOf(state.sites ?? [], site_map?.layout.links, state.ways).map(
+    ({ ends, state, ...line }) => ({
+      ...{ ...line, tone: LINE_TONES[state] },
+      ends: ends.map(({ id }) => id),
+    }),
+  );
   const nodeOf = new Map(nodes.flatMap((node) => node.members.map(({ id }) => [id, node])));
   const endsOf = (one: NonNullable<State['services']>[number]) =>
     [one.source_peer_id, one.exit_id].flatMap((id) => nodeOf.get(id) ?? []);

@@ -173,7 +173,7 @@ export function Picture({ nodes, lines, found, room: { width, height } }: Props)
 const LEGEND = [
   ['hub', 'up', 'link to the hub'],
   ['standby', 'ready', 'to the standby'],
-  ['direct', 'up', 'direct link'],
+  ['direct', 'up', 'direct path'],
   ['custom', 'up', 'service'],
 ] as const;
 

@@ -143,6 +143,7 @@ export function createHarness(
     /** Of the other members; `active` unless given. */
     readonly peerState?: () => 'active' | 'unreachable';
     readonly hostFacts?: NonNullable<ApiDeps['hostFacts']>;
+    readonly siteWays?: NonNullable<ApiDeps['siteWays']>;
   } = {},
 ): Harness {
   const { directory, clock, ids, identity, log, projections, executor } = openLocalPeer(
@@ -333,6 +334,7 @@ export function createHarness(
       },
       isClone: () => false,
       ...(listen.hostFacts === undefined ? {} : { hostFacts: listen.hostFacts }),
+      ...(listen.siteWays && { siteWays: listen.siteWays }),
       traffic,
       measurements,
       paths: listen.overUplinks ?? { to: () => [], uplinksOf: () => [] },

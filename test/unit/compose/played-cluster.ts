@@ -10,8 +10,8 @@ import { createHome } from '../cli/run-cli.ts';
 
 const schema = Compile(ClusterFile);
 
-export async function cluster(t: Test, version = '2.0.0') {
-  const agent = createHarness(t, { isInPlace: true, version });
+export async function cluster(t: Test, version = '2.0.0', ports: Parameters<typeof createHarness>[1] = {}) {
+  const agent = createHarness(t, { isInPlace: true, version, ...ports });
   const home = createHome();
   t.teardown(() => home.remove());
   const { port } = await agent.listening();
