@@ -173,7 +173,7 @@ export interface SiteLayout {
   readonly branches_reach: BranchReach;
   /** A branch that passes on the traffic of the sites that cannot reach the hub. */
   readonly standby_hub_id?: SiteId;
-  /** The pairs of branches with a direct link. Sorted, and absent if there is none. */
+  /** The pairs of branches with a link. Sorted, and absent if there is none. */
   readonly links?: readonly (readonly SiteId[])[];
   /** Branches look for direct paths by themselves. Absent: only links have one. */
   readonly direct_paths?: 'auto';

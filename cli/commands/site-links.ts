@@ -1,4 +1,4 @@
-/** Links two branches directly, and tells whether their traffic really leaves the hub. */
+/** Links two branches, and tells whether their traffic really leaves the hub. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EXIT } from '../../src/vocabulary/errors.ts';
 import type { Answer } from '../answers.ts';
@@ -15,7 +15,7 @@ import type { Input } from '../parse/input.ts';
 type Sites = Answer<'GET /v1/sites'>;
 type Site = Sites['sites'][number];
 
-/** The gateways need a session and a link. One behind NAT has to call back first. */
+/** Two gateways behind NAT need up to 10 s to find a direct path. */
 const TRIES = 24;
 const TRY_EVERY_MS = 500;
 /** Answers in a row, which outlast the time that an entry needs to doubt a path. */
@@ -68,18 +68,15 @@ async function carriageOf(client: Client, from: Site, to: Site) {
 }
 
 async function outcomeOf(client: Client, first: Site, second: Site): Promise<string> {
-  const both = `${first.name} and ${second.name}`;
-  const undo = `To end the link, run: arctic sites unlink ${shellWord(first.name)} ${shellWord(second.name)}`;
   const away = [first, second].find(({ gateways }) => !gateways.some(({ is_reachable }) => is_reachable));
   if (away) return `Note: ${away.name} is unreachable. The link begins when it returns.`;
   const seen = await carriageOf(client, first, second);
   if (seen?.isDirect)
     return `Their traffic now skips the hub${seen.roundTripMs === null ? '' : `, with a round trip of ${Math.ceil(seen.roundTripMs)} ms`}.`;
-  if ((await acceptsNothing(client, first)) && (await acceptsNothing(client, second)))
-    return `Note: ${both} are both behind NAT or a firewall, so their traffic stays on the hub. Forward Arctic's ports to one of them.\n${undo}`;
+  const why = `run: arctic sites get ${shellWord(first.name)}`;
   return seen
-    ? `Note: ${both} do not reach each other directly, so their traffic stays on the hub until they do. Check their firewalls.\n${undo}`
-    : `Note: ${first.name} did not say which path it uses. To see that, run: arctic status`;
+    ? `Note: ${first.name} and ${second.name} have no direct path in use, so their traffic takes the hub meanwhile. To see why, ${why}`
+    : `Note: ${first.name} did not say which path it uses. To see that, ${why}`;
 }
 
 /** Undefined after a dry run. */
@@ -103,7 +100,7 @@ export const link: Run = async (context, input) => {
   const made = await setLink(context, input, 'link');
   if (made) {
     const outcome = await outcomeOf(made.client, made.first, made.second);
-    context.terminal.note(outcome.split('\n').map(printable).join('\n'));
+    context.terminal.note(printable(outcome));
   }
   return EXIT.success;
 };

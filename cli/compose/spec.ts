@@ -38,7 +38,7 @@ export interface SiteSpec extends AddedSiteSettings {
   /** Like `branches_reach`. Absent if the file keeps the cluster's value. */
   readonly direct_paths?: DirectPaths | null | undefined;
   readonly standby_hub?: boolean;
-  /** The branches with which it has a direct link. A file may name a link at either end. */
+  /** The branches with which it has a link. A file may name a link at either end. */
   readonly links?: readonly string[];
   /** Names of peers. */
   readonly gateways: readonly string[];
@@ -59,7 +59,7 @@ export const SITE_KEYS = [
       default: false,
       help: 'Pass on the traffic of the sites that cannot reach the hub.',
     },
-    links: { kind: 'list', default: [], help: 'The branches with which this one has a direct link.' },
+    links: { kind: 'list', default: [], help: 'The branches with which this one has a link.' },
     covers: {
       kind: 'list',
       default: [],

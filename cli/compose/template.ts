@@ -13,7 +13,7 @@ license: license.json
 #   - name: paris
 #     gateways: [paris] # one or two peers; by default the peer with the site's name
 #     networks: [192.168.100.0/24]
-#     standby_hub: true # takes over from the hub; or links: [rome] for a direct link between two branches
+#     standby_hub: true # takes over from the hub; or links: [rome] to keep a direct path between two branches up
 # branches_reach: all # or hub: branches do not reach each other
 # direct_paths: auto # or off: traffic between branches stays on the hub
 

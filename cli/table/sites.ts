@@ -289,22 +289,21 @@ export const SITES: Group = {
     {
       name: 'sites link',
       changes: true,
-      summary: 'Connect two branches directly.',
+      summary: 'Keep a direct path between two branches up, also while it is idle.',
       description:
-        'Traffic between the two branches skips the hub, and uses it again while the direct path fails. The access rules still apply. ' +
-        'One of the two must accept connections from the other.',
+        'A link has its own connections and settings, and works with --direct-paths off too. Both branches may be behind NAT. ' +
+        'Their traffic takes the hub while the direct path fails or is worse. The access rules still apply.',
       args: [SITE, OTHER_SITE],
       flags: [DRY_RUN],
-      examples: [
-        { line: 'arctic sites link paris rome', says: 'they are closer to each other than to the hub' },
-      ],
+      examples: [{ line: 'arctic sites link paris rome', says: 'even the first packet skips the hub' }],
       json: orDryRun({ api: 'Sites' }),
       load: async () => (await import('../commands/site-links.ts')).link,
     },
     {
       name: 'sites unlink',
       changes: true,
-      summary: 'End the direct link between two branches. Their traffic passes the hub again.',
+      summary: 'End the link between two branches.',
+      description: 'Their traffic takes the hub, unless they find a direct path by themselves.',
       args: [SITE, OTHER_SITE],
       flags: [DRY_RUN],
       examples: [{ line: 'arctic sites unlink paris rome', says: 'connections that use the link are reset' }],

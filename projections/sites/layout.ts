@@ -1,8 +1,8 @@
-/** The roles of the sites: the hub, its standby, and the branches with a direct link. Pure. */
+/** The roles of the sites: the hub, its standby, and the branches with a link. Pure. */
 
 import type { AccessTerms } from '../../src/vocabulary/access.ts';
 import type { SiteId } from '../../src/vocabulary/brand.ts';
-import type { SiteLayout, SiteView } from '../views.ts';
+import type { Connection, SiteLayout, SiteView } from '../views.ts';
 
 export const pairKey = (sites: readonly string[]): string => sites.toSorted().join(' ');
 
@@ -31,11 +31,15 @@ export const hubsOf = (layout: SiteLayout | undefined): readonly SiteId[] =>
 export const isHub = (layout: SiteLayout | undefined, site: string | undefined): boolean =>
   hubsOf(layout).includes(site as SiteId);
 
-/** The branches with which a site has a direct link. */
+/** The branches with which a site has a link. */
 export const linkedWith = (layout: Pick<SiteLayout, 'links'> | null | undefined, site: string) =>
   (layout?.links ?? []).flatMap((pair) =>
     pair.includes(site as SiteId) ? pair.filter((id) => id !== site) : [],
   );
+
+/** Whether the connection exists only for a link. The hub then carries its traffic as well, so it needs no direct path. */
+export const isOfLink = (layout: SiteLayout | undefined, one: Connection | undefined): boolean =>
+  one?.is_direct === true && !isHub(layout, one.from);
 
 type Counted = Pick<SiteView, 'id' | 'counts_as'>;
 

@@ -39,7 +39,7 @@ export interface SiteState {
   readonly since: string | null;
   /** `is_up` is null if this host cannot tell. */
   readonly gateways: readonly (Gateway & { readonly is_up: boolean | null })[];
-  /** `direct` or `through hq`: how this host reaches the site. The site's own detours and direct links follow. */
+  /** `direct` or `through hq`: how this host reaches the site. The site's own detours and links follow. */
   readonly path: string | null;
   readonly rtt_ms: number | null;
   /** Of the links that have an end at the site, as far as their entries have answered. */
@@ -99,9 +99,14 @@ function ofLinks({ id }: Site, { hubs, leftHub, from, to, isLost, nameOf }: Site
   const isExcused =
     leftHub.length > 0 && (hubs.includes(id) || from(id).every(({ exit_id }) => exit_id !== null));
   const rank = (site: string): number => (hubs.includes(site) ? hubs.indexOf(site) : hubs.length);
+  // Linked branches without a direct path lack nothing, because the hub carries their traffic.
+  const isOfBranches = ({ from_id, to_id }: SiteLink): boolean => to_id !== hub && !hubs.includes(from_id);
   const [worst] = [...from(id), ...to(id)]
     .map((link) => ({ link, far: link.from_id === id ? link.to_id : link.from_id, fault: ownFault(link) }))
-    .filter(({ link, far, fault }) => (fault || isOnFallback(link)) && rank(far) <= rank(id) && !isLost(far))
+    .filter(
+      ({ link, far, fault }) =>
+        (fault || (isOnFallback(link) && !isOfBranches(link))) && rank(far) <= rank(id) && !isLost(far),
+    )
     .filter(({ far }) => far !== hub || !isExcused)
     .sort((a, b) => rank(a.far) - rank(b.far) || Number(!a.fault) - Number(!b.fault));
   if (worst === undefined) return undefined;
@@ -165,7 +170,7 @@ function healthOf(site: Site, index: SiteIndex): Health {
   );
 }
 
-/** The links of a branch that this host's own path does not show: its use of the standby, and its direct links. */
+/** The links of a branch that this host's own path does not show: its use of the standby, and its links with other branches. */
 function otherLinks(id: string, shown: string | undefined, index: SiteIndex): readonly string[] {
   const { hubs, own, from, isLost, nameOf } = index;
   const links = from(id).filter(({ exit_id }) => exit_id && !hubs.includes(id));
@@ -180,7 +185,7 @@ function otherLinks(id: string, shown: string | undefined, index: SiteIndex): re
         )}`;
   return [
     standby && standby !== shown && standby !== own?.id ? `uses ${nameOf(standby)}` : [],
-    named('lost its link to', direct.filter(isOnFallback)),
+    named('no direct path to', direct.filter(isOnFallback)),
     named(
       'linked to',
       direct.filter((one) => !isOnFallback(one)),

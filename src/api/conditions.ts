@@ -3,6 +3,7 @@ import { lossesIn } from '../../events/log/lost-events.ts';
 import { isCarried, namedExits } from '../../projections/desired/relevant.ts';
 import { isBehindNat } from '../../projections/desired/site-networks.ts';
 import { fullMembers, limitedMembers, unreviewedRefusals } from '../../projections/roles.ts';
+import { isOfLink } from '../../projections/sites/layout.ts';
 import { isLocalClient } from '../../projections/sites/local-clients.ts';
 import { matchesOf } from '../../projections/sites/matches.ts';
 import type { ServiceView, Views } from '../../projections/views.ts';
@@ -234,6 +235,7 @@ export function factsOf(context: ApiContext): Facts {
         verdict,
         avoidsStandby: service.use_standby === false,
         connectsSites: service.connects !== undefined,
+        isOfLink: isOfLink(views.sites().layout, views.connections().byId.get(service.id)),
         isOffStandby: Boolean(paths?.tcp.isStandbyOnly ?? paths?.tunnel.isStandbyOnly),
         fallbackExit: fallback
           ? (views.peers.get(fallback.peer_id as PeerId)?.name ?? fallback.peer_id)

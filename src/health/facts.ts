@@ -478,6 +478,8 @@ export interface ServiceFacts {
   readonly verdict: Verdict;
   /** It connects two sites. */
   readonly connectsSites?: boolean;
+  /** It connects two linked branches. Only the agent tells. */
+  readonly isOfLink?: boolean;
   /** It has `--no-standby`. */
   readonly avoidsStandby?: boolean;
   /** It skips an exit that only a standby uplink reaches. Only the agent can tell. */

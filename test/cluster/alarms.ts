@@ -3,6 +3,7 @@ import type { Line, Service, Site } from './contract.ts';
 import * as manual from './manual.ts';
 import { type Model, PLANES } from './model.ts';
 import {
+  areLinked,
   carriersOf,
   deviceOf,
   endsOf,
@@ -185,7 +186,10 @@ function ofService(model: Model, host: Site, service: Service): Alarms {
     [`service-takes-uplink ${name}`]: model.withRules(entry, had(`clashing ${name}`)),
     [`service-direct ${name}`]: every(stopped, not(rejects(service))),
     [`service-cut-off ${name}`]: every(stopped, rejects(service)),
-    [`service-on-fallback ${name}`]: any(...fallbacks.map((exit) => uses(service, exit))),
+    // A link whose traffic takes the hub is only a note.
+    ...(service.needs !== 'link' && {
+      [`service-on-fallback ${name}`]: any(...fallbacks.map((exit) => uses(service, exit))),
+    }),
     [`service-standby-down ${name}`]: {
       must: common(standbyDown.must, uses(service, target).must),
       may: standbyDown.may,
@@ -264,10 +268,12 @@ function ofPeer(model: Model, host: Site, peer: Site): Alarms {
       must: skewed(onlyPeer('clock far off'), off).must,
     },
     [`peer-unreachable ${peer}`]: {
-      must: union(
-        after(without(silent.must, had(`replaced ${peer}`).may), manual.SILENCE),
-        after(announced, manual.DETECTION),
-      ),
+      must: areLinked(plan, host, peer)
+        ? []
+        : union(
+            after(without(silent.must, had(`replaced ${peer}`).may), manual.SILENCE),
+            after(announced, manual.DETECTION),
+          ),
       may: union(away, forked, model.muted(host), model.muted(peer)),
     },
     [`peer.unreachable ${peer}`]: maybe(away, forked),

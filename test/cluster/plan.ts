@@ -138,5 +138,8 @@ export const partnersOf = (plan: Plan, site: Site): Site[] => [
     ),
   ),
 ];
+/** Linked branches take the hub's word about each other, so neither has to notice that the other is silent. */
+export const areLinked = ({ layout }: Plan, ...sites: Site[]): boolean =>
+  sites.every((site) => layout?.link.includes(site));
 export const routesOf = ({ to: [ipv4, ipv6], block }: Workload) =>
   (block?.routes ?? [`${ipv4}/32`, `${ipv6}/128`]).map((dest_cidr) => ({ priority: 100, dest_cidr }));

@@ -327,7 +327,7 @@ export const OPERATIONS = {
   },
   'POST /v1/sites/link': {
     id: 'linkSites',
-    summary: 'Connect two branches directly',
+    summary: 'Keep a direct path between two branches up',
     dryRun: true,
     lane: 'change',
     scope: 'peers.write',
@@ -335,7 +335,7 @@ export const OPERATIONS = {
   },
   'POST /v1/sites/unlink': {
     id: 'unlinkSites',
-    summary: 'End the direct link between two branches',
+    summary: 'End the link between two branches',
     dryRun: true,
     lane: 'change',
     scope: 'peers.write',

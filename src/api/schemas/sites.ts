@@ -93,7 +93,7 @@ export const SiteLayout = Type.Object(
     standby_hub_id: Type.Optional(SiteIdField),
     standby_hub: Type.Optional(NameField),
     links: Type.Optional(
-      Type.Array(SitePairField, { description: 'The pairs of branches that have a direct link.' }),
+      Type.Array(SitePairField, { description: 'The pairs of branches that have a link.' }),
     ),
   },
   strict,
@@ -208,9 +208,7 @@ export const ConnectSitesBody = Type.Object(
         description: 'Passes on the traffic of the sites that cannot reach the hub. Null removes it.',
       }),
     ),
-    links: Type.Optional(
-      Type.Array(TwoBranches, { maxItems: 1_000, description: 'Replaces all direct links.' }),
-    ),
+    links: Type.Optional(Type.Array(TwoBranches, { maxItems: 1_000, description: 'Replaces all links.' })),
     adopt: Type.Optional(
       Type.Boolean({
         description:

@@ -34,7 +34,7 @@ export function refuseDeletingConnection(views: Views, service: ServiceView): vo
       ? `To disconnect the site, run 'arctic sites delete ${wordOf(views, branchOf(one))}'.`
       : one.from === views.sites().layout?.standby_hub_id
         ? "To do without the standby hub, run 'arctic sites connect --standby-hub none'."
-        : `To end the direct link, run 'arctic sites unlink ${wordOf(views, one.from)} ${wordOf(views, one.to)}'.`;
+        : `To end the link, run 'arctic sites unlink ${wordOf(views, one.from)} ${wordOf(views, one.to)}'.`;
   throw refusal(views, one, 'delete', `To deny its traffic, run '${denyCommand(views, one)}'. ${ending}`);
 }
 

@@ -43,7 +43,7 @@ export interface LayoutSettings {
   readonly standby_hub?: string | null | undefined;
   /** By default `auto` for sites that were not connected, and otherwise unchanged. */
   readonly direct_paths?: DirectPaths | undefined;
-  /** All pairs of branches that have a direct link. */
+  /** All pairs of branches that have a link. */
   readonly links?: readonly (readonly string[])[] | undefined;
   /** Makes a site of every member with client networks, and replaces their address routes. */
   readonly adopt?: boolean | undefined;

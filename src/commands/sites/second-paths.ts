@@ -69,12 +69,12 @@ function requireBranches(views: Views, named: readonly string[], pointer: string
   if (hub)
     throw invalid(
       pointer,
-      `site ${hub.name} is the hub, and always has a direct link with every branch. Name two branches.`,
+      `site ${hub.name} is the hub, and every branch is already connected to it. Name two branches.`,
     );
   return sites.map(({ id }) => id);
 }
 
-/** Replaces all direct links. */
+/** Replaces all links. */
 export function* setLinks({ views, add }: Transaction, named: readonly (readonly string[])[]): Work {
   const byKey = (pairs: readonly (readonly SiteId[])[]) =>
     new Map(pairs.map((pair) => [pairKey(pair), pair]));

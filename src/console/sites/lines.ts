@@ -5,8 +5,8 @@ export interface SiteLine {
   readonly key: string;
   readonly ends: readonly [SiteState, SiteState];
   readonly kind: 'hub' | 'standby' | 'direct';
-  /** A link to the standby hub is `ready` until the branch's traffic needs it, and then `in use`. */
-  readonly state: 'up' | 'ready' | 'in use' | 'down' | 'unknown';
+  /** A link to the standby hub is `ready` until the branch's traffic needs it, and then `in use`. A link between branches is `via hub` without a direct path. */
+  readonly state: 'up' | 'ready' | 'in use' | 'via hub' | 'down' | 'unknown';
   readonly rtt_ms: number | null;
   readonly bits_per_second: number;
 }
@@ -22,6 +22,7 @@ export const LINE_TONES: Readonly<Record<SiteLine['state'], string>> = {
   'in use': 'degraded',
   up: 'up',
   ready: 'ready',
+  'via hub': 'ready',
   unknown: 'unknown',
 };
 
@@ -55,7 +56,9 @@ export function linesOf(
     const isEnd = (state: SiteState['state']) => ends.some((site) => site.state === state);
     // An entry needs some seconds to give up an exit that has died.
     const isLost = ends.some(({ state, gateways }) => state === 'down' && !gateways.some((one) => one.is_up));
-    if (isLost || own.some(({ to_id, exit_id }) => exit_id !== to_id)) return 'down';
+    const detoured = own.filter(({ to_id, exit_id }) => exit_id !== to_id);
+    if (isLost || detoured.some(({ exit_id }) => kind !== 'direct' || exit_id === null)) return 'down';
+    if (detoured.length > 0) return 'via hub';
     if (kind === 'standby' && detours.has(key)) return 'in use';
     if (own.length === 0 && isEnd('down')) return 'down';
     if (own.length === 0 && (kind !== 'hub' || isEnd('unknown'))) return 'unknown';

@@ -84,7 +84,7 @@ export const starHeight = (sites: number): number => Math.max(400, 3 * sites);
 /** The path between the middles of two cards, which cover its ends. It bends as little as the other cards allow. */
 export function pathBetween(from: Box, to: Box, { hubs, branches, width, height }: Star, isService: boolean) {
   const isSpoke = hubs.some((hub) => hub === from || hub === to);
-  // A direct link that passed between the hubs would seem to end there.
+  // A link that passed between the hubs would seem to end there.
   const middle = isSpoke ? hubs : hubs.map((hub) => ({ ...hub, height: hub.height + 2 * MIN_LINE }));
   const others = [...middle, ...branches].filter((one) => one !== from && one !== to && one.size !== 'dot');
   const [dx, dy] = [to.x - from.x, to.y - from.y];

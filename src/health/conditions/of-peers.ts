@@ -10,7 +10,7 @@ export const ofPeers = (select: (peer: PeerFacts, facts: Facts) => Instance | un
     return instance === undefined ? [] : [{ ...about('peer', peer), ...instance }];
   });
 
-/** For a loss of contact. That of an unrelated peer is only a note, so the agent does not record it. */
+/** For a fault on the way to a peer. That of an unrelated peer is only a note, so the agent does not record it. */
 export const ofContacts = (select: Parameters<typeof ofPeers>[0]) =>
   ofPeers((peer, facts) => {
     const instance = select(peer, facts);
@@ -22,6 +22,7 @@ export const ofPeersWith =
   (
     field: 'kcpSilent' | 'throttle' | 'rewrote' | 'unwritable' | 'stalled',
     select: Parameters<typeof ofPeers>[0],
+    among = ofPeers,
   ) =>
   (facts: Facts): readonly Instance[] | undefined =>
-    facts.peers?.every((peer) => peer[field] !== undefined) === true ? ofPeers(select)(facts) : undefined;
+    facts.peers?.every((peer) => peer[field] !== undefined) === true ? among(select)(facts) : undefined;

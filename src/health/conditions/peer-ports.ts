@@ -169,17 +169,20 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: 'A peer does not respond over KCP (UDP), so its services use TCP.',
     symptoms: ['High latency'],
-    detect: ofPeersWith('kcpSilent', ({ name, kcpSilent }) =>
-      kcpSilent == null
-        ? undefined
-        : {
-            text: `UDP port ${kcpSilent} (TPROXY_PORT) on ${name} does not respond to this host. Until that port responds, services use TCP instead of KCP.`,
-            steps: [
-              step(
-                `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
-              ),
-            ],
-          },
+    detect: ofPeersWith(
+      'kcpSilent',
+      ({ name, kcpSilent }) =>
+        kcpSilent == null
+          ? undefined
+          : {
+              text: `UDP port ${kcpSilent} (TPROXY_PORT) on ${name} does not respond to this host. Until that port responds, services use TCP instead of KCP.`,
+              steps: [
+                step(
+                  `Open UDP ${kcpSilent} from this host to ${name}. If ${name} accepts no inbound connections, open this host's TPROXY_PORT for UDP instead.`,
+                ),
+              ],
+            },
+      ofContacts,
     ),
   },
   {
@@ -188,18 +191,21 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     area: 'peers',
     summary: "The link to a peer throttles UDP, so services with the transport 'auto' use TCP.",
     symptoms: ['High latency'],
-    detect: ofPeersWith('throttle', ({ name, throttle }) =>
-      throttle == null
-        ? undefined
-        : {
-            text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' now use TCP.`,
-            steps: [
-              step(
-                'Look for a UDP rate limit or flood protection on the routers, or ask your provider. Such a ' +
-                  "limit also slows down non-TCP traffic, and any service that uses the 'kcp' transport.",
-              ),
-            ],
-          },
+    detect: ofPeersWith(
+      'throttle',
+      ({ name, throttle }) =>
+        throttle == null
+          ? undefined
+          : {
+              text: `UDP between this host and ${name} is throttled: ${throttle}. Services with the transport 'auto' now use TCP.`,
+              steps: [
+                step(
+                  'Look for a UDP rate limit or flood protection on the routers, or ask your provider. Such a ' +
+                    "limit also slows down non-TCP traffic, and any service that uses the 'kcp' transport.",
+                ),
+              ],
+            },
+      ofContacts,
     ),
   },
 ];

@@ -154,14 +154,20 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-on-fallback',
     severity: 'warning',
     area: 'services',
-    summary: 'A service has failed over to a fallback exit.',
+    summary:
+      "A service has failed over to a fallback exit. The severity is 'info' for a link between two branches, whose traffic then takes the hub.",
     symptoms: ['High latency'],
-    detect: ofServicesWith('fallbackExit', ({ id, name, verdict, fallbackExit: exit }) =>
+    detect: ofServicesWith('fallbackExit', ({ id, name, verdict, fallbackExit: exit, isOfLink }) =>
       verdict.exits?.fallback
         ? {
+            ...(isOfLink && ({ severity: 'info' } as const)),
             text: `service ${name} uses its fallback exit ${exit}: ${verdict.exits.fallback.reason}.`,
             steps: [
-              step('Fix the preferred exit. The service then switches back to that exit automatically.'),
+              step(
+                isOfLink
+                  ? 'No action is needed. The gateways keep looking for a direct path.'
+                  : 'Fix the preferred exit. The service then switches back to that exit automatically.',
+              ),
               asOperator('Show the details.', `arctic services get ${id}`),
             ],
           }

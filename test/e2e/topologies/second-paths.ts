@@ -169,7 +169,7 @@ export async function takeSecondPaths(t: Test, release?: string): Promise<void> 
 
   await cut(['a', 'b']);
   if (!release)
-    t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /stays on the hub/ });
+    t.match(await s.arctic('hq', 'sites', 'link', 'a', 'b'), { code: 0, stderr: /takes the hub meanwhile/ });
   layout.links.add(pairOf('a', 'b'));
   await carriesWithout(['a', 'b']);
   await carriesWithout(
