@@ -669,7 +669,7 @@ export const CATALOGUE = {
     SiteWayChanged,
     "This gateway's traffic to another branch moved to a direct path, or takes the hub for a new reason.",
   ),
-  'service.line_tested': row('local', 1, ServiceLineTested, "This host tested the link to a service's exit."),
+  'service.line_tested': row('local', 1, ServiceLineTested, "This host tested the path to a service's exit."),
   'tunnel.passed_by': row(
     'local',
     1,
@@ -699,7 +699,7 @@ export const CATALOGUE = {
     'local',
     1,
     NetworksChanged,
-    "The local networks that lie in this host's routes changed.",
+    "The attached networks that lie in this host's routes changed.",
   ),
   'routing.rules_changed': row(
     'local',

@@ -160,7 +160,7 @@ function refusal(status: number, body: unknown, base: string): Failure {
 
 const endless = (key: string): Failure =>
   connectionFailure(
-    `the member returned an endless list of ${key}, so the CLI stopped reading. Run the command directly on that member, and check its agent.`,
+    `the member returned an endless list of ${key}, so the CLI stopped reading. Run the command on that member, and check its agent.`,
   );
 
 const withQuery = (path: string, query: Query | undefined): string => {

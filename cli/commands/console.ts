@@ -27,7 +27,7 @@ export const signInLink: Run = async (context, input) => {
   // A browser sends the fragment to no server or proxy.
   const url = `${base}/console#/map?${query}`;
   await context.output.either({ url, ...link }, () => `${url}\n`);
-  context.terminal.note(`The link works once, until ${utcText(link.expires_at)}. It gives read-only access.`);
+  context.terminal.note(`The URL works once, until ${utcText(link.expires_at)}. It gives read-only access.`);
   const { port } = new URL(base);
   if (isLoopback(base) && port !== '')
     context.terminal.note(`On another machine, first run: ssh -L ${port}:localhost:${port} THIS-HOST`);

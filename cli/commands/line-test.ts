@@ -44,7 +44,7 @@ function describe(result: LineTest, { output }: Context): string {
     ({ transfer }: (typeof rows)[number]) =>
       'error' in transfer ? failed : show(transfer);
   const paragraphs = [
-    "Ordinary TCP is one direct connection with default buffers, like a client's connection without Arctic. 'Download' is the direction from the exit to the entry.",
+    "Ordinary TCP is a single connection with default buffers, like a client's connection without Arctic. 'Download' is the direction from the exit to the entry.",
     ...(result.event_id === null
       ? [
           'The entry could not save this result in its event log. For the reason, see the systemd journal on the entry.',
@@ -55,7 +55,7 @@ function describe(result: LineTest, { output }: Context): string {
   const folded = (text: string): string => (output.columns === undefined ? text : fold(text, output.width));
   return [
     output.renderFields([
-      ['Link', `${result.entry} -> ${result.exit} (service ${result.service})`],
+      ['Path', `${result.entry} -> ${result.exit} (service ${result.service})`],
       ['Round Trip', milliseconds(result.round_trip_ms)],
       ['Loss', lossText(result)],
       ['VoIP Loss', (result.call_loss && callLossText(result.call_loss)) ?? '-'],

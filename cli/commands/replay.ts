@@ -264,7 +264,7 @@ function networksText({ networks }: StateCompared, style: Style): string {
     ),
   );
   const by = style.dim(`      by ${markText(networks[0].event, new Map())}`);
-  return `\n${style.bold("local networks in this host's routes:")}\n${[...lines, by].join('\n')}\n`;
+  return `\n${style.bold("attached networks in this host's routes:")}\n${[...lines, by].join('\n')}\n`;
 }
 
 const effectLines = ({ effect, changes }: StateCompared, { output, clock }: Context): string =>

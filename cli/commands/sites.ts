@@ -64,7 +64,7 @@ const layoutText = ({ layout }: Sites): string =>
           ? layout.direct_paths === 'auto'
             ? `Branches reach each other on a direct path, or else through ${layout.hub}.`
             : `Branches reach each other through ${layout.hub}. Direct paths are off.`
-          : `Branches reach only ${layout.hub}${layout.standby_hub ? ' and its standby' : ''}.`) +
+          : `Branches reach only ${layout.hub}${layout.standby_hub ? ' and the standby hub' : ''}.`) +
           (layout.standby_hub ? ` The standby hub is ${layout.standby_hub}.` : ''),
       );
 
@@ -191,7 +191,7 @@ async function noteInternet({ terminal }: Context, client: Client, site: Site): 
   for (const { text, remedy } of found) terminal.note(printable(`Warning: ${text} ${remedy}`));
   if (found.length === 0)
     terminal.note(
-      `Note: 'arctic status' on each gateway of the hub and of its standby names a firewall that drops the internet traffic of ${printable(site.name)}.`,
+      `Note: 'arctic status' on each gateway of the hub and of the standby hub names a firewall that drops the internet traffic of ${printable(site.name)}.`,
     );
 }
 

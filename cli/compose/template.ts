@@ -29,7 +29,7 @@ services:
   - name: london-paris
     source_peer: london
     target_peer: paris
-    transport_type: tcp # or kcp, or auto, which chooses based on the link
+    transport_type: tcp # or kcp, or auto, which chooses based on the path
     # on_failure: direct        # bypass Arctic, NOT encrypted, in an outage; a new service has reject
     # keep_source: true         # servers see the client's address; needs client_networks on the source peer
     # interface:
@@ -37,7 +37,7 @@ services:
     #   ipv4: 10.1.0.5/24
     # qos:
     #   bandwidth_limit_mbps: 100   # each direction; 0 is unlimited
-    #   class: low                  # or normal or high: the share of a saturated link
+    #   class: low                  # or normal or high: the share of a saturated path
     # use_standby: false            # never use a standby uplink; needs on_failure: reject
     routes:
       - priority: 100

@@ -108,7 +108,7 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
   const hosts = unknown.length > 3 ? `${unknown.length} hosts` : unknown.join(', ');
   const notes = [
     ...restLines(effect, shown.flat()),
-    ...(hosts === '' ? [] : [`The local networks of ${hosts} are unknown and were not considered.`]),
+    ...(hosts === '' ? [] : [`The attached networks of ${hosts} are unknown and were not considered.`]),
   ];
   const head = lines.length === 0 && effect.complete ? 'Effect on traffic: none.' : 'Effect on traffic:';
   return [head, ...lines, ...notes.map((note) => `  ${printable(note)}`), protectionNote(effect) ?? []]

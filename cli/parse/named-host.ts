@@ -75,7 +75,7 @@ export async function requireThisHost(command: string, context: Context, input: 
   if (other !== undefined)
     throw usageFailure(
       `'arctic ${command}' acts only on this machine, ${await thisHostText(context)}, but ${other} ` +
-        'names a different host. Nothing was done. Run the command directly on the other host. To act on ' +
+        'names a different host. Nothing was done. Run the command on the other host. To act on ' +
         'this machine, leave out the flag.',
     );
 }

@@ -56,8 +56,8 @@ async function askLineTest({ input, asker }: World, { exit }: Made): Promise<boo
   if (given !== undefined || asker === undefined) return given === true;
   return asker.confirm({
     flag: 'line-test',
-    message: printable(`Run a link test to ${exit} now?`),
-    help: 'The test compares ordinary TCP with Arctic. It saturates the link for 40 s.',
+    message: printable(`Run a path test to ${exit} now?`),
+    help: 'The test compares ordinary TCP with Arctic. It saturates the path for 40 s.',
     fallback: true,
   });
 }
@@ -68,7 +68,7 @@ async function measure(context: Context, client: Client, { id }: Made): Promise<
     const carried = !('error' in result.download.arctic && 'error' in result.upload.arctic);
     return { carried, text: lineTestSummary(result) };
   } catch (error) {
-    return { text: `The link test failed: ${toFailure(error).message}` };
+    return { text: `The path test failed: ${toFailure(error).message}` };
   }
 }
 
@@ -133,7 +133,7 @@ async function tryOut(work: Work, world: World, client: Client, service: Made, {
   return { placement, reversed, line, step: clientStep(site, placement, { ...service, dialed }) };
 }
 
-/** A site needs no further answer, so the link test runs only by its flag. */
+/** A site needs no further answer, so the path test runs only by its flag. */
 async function tryOutSite(
   { context }: Work,
   { input }: World,

@@ -248,7 +248,7 @@ async function change(world: World, asker: Asker, plan: Plan, key: Line['key']):
         flag: 'transport',
         message: 'Transport between the hosts',
         help:
-          'The KCP transport runs over UDP. It keeps latency lower than TCP on a saturated link, but uses ' +
+          'The KCP transport runs over UDP. It keeps latency lower than TCP on a saturated path, but uses ' +
           `more CPU. If UDP port ${world.settings.tproxyPort} is closed, Arctic uses TCP instead.`,
         choices: Object.entries(TRANSPORTS).map(([value, name]) => ({ name, value })),
         fallback: plan.transport,

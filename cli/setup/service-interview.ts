@@ -19,7 +19,7 @@ export interface Surroundings {
   readonly services: readonly Service[];
   /** The peer that this host has just joined through. */
   readonly member?: string | undefined;
-  /** The directly connected networks of a peer, by default of this one; none if it cannot be asked. */
+  /** The attached networks of a peer, by default of this one; none if it cannot be asked. */
   networksOf(peerId?: string): Promise<readonly LocalNetwork[]>;
 }
 

@@ -136,7 +136,7 @@ function licenseLines({ now, standing }: World, { license, joining }: Plan): rea
 }
 
 export const TRANSPORTS: Readonly<Record<Transport, string>> = {
-  auto: 'auto: UDP on long or slow links, else TCP',
+  auto: 'auto: UDP on long or slow paths, else TCP',
   tcp: 'tcp: always TCP, with the least CPU time',
   kcp: 'kcp: UDP unless it is blocked',
 };

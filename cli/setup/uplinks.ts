@@ -20,7 +20,7 @@ export async function askUplinks({ lines }: World, asker: Asker): Promise<Declar
   const choice = await asker.choose({
     flag: 'uplinks',
     message: 'Is one of the uplinks metered?',
-    help: `This host has ${lines.length} uplinks: ${lines.join(', ')}. Arctic can combine their bandwidth and fail over between them. A metered uplink is kept as a standby.`,
+    help: `This host has ${lines.length} uplinks: ${lines.join(', ')}. Arctic can combine their bandwidth and fail over between them. A metered uplink is kept as a standby uplink.`,
     choices: [
       { name: 'no: use them together', value: '*' },
       ...lines

@@ -2,13 +2,13 @@ import type { Group } from '../command.ts';
 
 export const CONSOLE: Group = {
   name: 'console',
-  summary: 'Print a sign-in link for the web console.',
+  summary: 'Print a sign-in URL for the web console.',
   commands: [
     {
       name: 'console',
-      summary: 'Print a link that signs a browser in to the console.',
+      summary: 'Print a URL that signs a browser in to the console.',
       description:
-        'Prints a link that signs a browser in to the read-only web console. The link works once, and ' +
+        'Prints a URL that signs a browser in to the read-only web console. The URL works once, and ' +
         'expires after five minutes. The browser stays signed in for one hour, or until your credential ' +
         "is revoked, and can read whatever your credential can read. To see another member's log in the " +
         'console, add --peer.',

@@ -44,7 +44,7 @@ export const PEERS: Group = {
       aliases: ['peers show'],
       summary: 'Show one peer.',
       description:
-        "Shows a peer's settings, and the measurements of the link to that peer. The output also lists " +
+        "Shows a peer's settings, and the measurements of the path to that peer. The output also lists " +
         "the peer's uplinks, the network paths over them, and the current bottleneck of each active " +
         'service.',
       args: [PEER],
@@ -229,7 +229,7 @@ export const PEERS: Group = {
         { line: 'arctic peers update paris --uplinks wan1,wan2', says: 'use both uplinks' },
         {
           line: 'arctic peers update paris --uplinks wan1 --standby-uplinks lte0',
-          says: 'keep a metered uplink as a standby',
+          says: 'keep a metered uplink in reserve',
         },
         {
           line: 'arctic peers update paris --api-access internal',

@@ -68,7 +68,7 @@ export const ROUTES: Group = {
         "names a site follows that site's networks. To add several routes at " +
         'once, separate the networks with commas. To match only part of the traffic, use --protocol, ' +
         '--ports or --except. Traffic that matches no route is bypassed, NOT encrypted. By default, a ' +
-        "route does not apply to the networks that are directly connected to the service's entry. The " +
+        "route does not apply to the networks that are attached to the service's entry. The " +
         'command lists any such networks. To carry traffic to them too, use --include-local.',
       flags: [SERVICE, ...ROUTE_SETTINGS.map(flagOf), DRY_RUN],
       examples: [
@@ -102,7 +102,7 @@ export const ROUTES: Group = {
       summary: 'Change a route.',
       description:
         'Changes only the given fields. To remove a CIDR, a site, the ports or the exceptions, give an empty ' +
-        "value, as in --source-cidr ''. To exclude the entry's directly connected networks, use " +
+        "value, as in --source-cidr ''. To exclude the entry's attached networks, use " +
         '--no-include-local. A new value for --ports or --except replaces the whole existing list. The ' +
         'route gets a new number if you add its first filter (a protocol, ports or exceptions) or remove ' +
         'its last filter. A route that names a site gets a new number whenever it matches other traffic.',

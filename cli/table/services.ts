@@ -48,7 +48,10 @@ export const SERVICES: Group = {
               'unencrypted',
               "Some traffic leaves the host NOT encrypted, usually because of another program's firewall or routing rule.",
             ],
-            ['overlap', 'A local network of the entry takes part of a route. That traffic is NOT encrypted.'],
+            [
+              'overlap',
+              'An attached network of the entry takes part of a route. That traffic is NOT encrypted.',
+            ],
             ['dropped', 'A firewall on the entry or the exit drops the traffic.'],
             ['failing', 'Carried connections fail to open, or are reset.'],
             ['failed', 'The agent could not apply the configuration.'],
@@ -283,7 +286,7 @@ export const SERVICES: Group = {
       summary: "Compare the speed of a service's link with and without Arctic.",
       description:
         "Measures the RTT and packet loss between a service's entry and its current exit. The test then " +
-        'runs a download and an upload twice: once through the service, and once over a direct TCP ' +
+        'runs a download and an upload twice: once through the service, and once over a plain TCP ' +
         'connection that uses CUBIC and default buffers. You do not need to install software or open ' +
         "ports. To see earlier results, run 'arctic history SERVICE'. The exit code is 6 if a transfer " +
         'fails.',

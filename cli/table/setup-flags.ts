@@ -282,7 +282,7 @@ export const SETUP_FLAGS = [
     name: 'line-test',
     type: 'boolean',
     summary:
-      'Measure the speed of the link with and without Arctic. To skip this test without being asked, use --no-line-test.',
+      'Measure the speed of the path with and without Arctic. To skip this test without being asked, use --no-line-test.',
   },
   {
     name: 'wait-for-client',

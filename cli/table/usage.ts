@@ -10,9 +10,9 @@ export const USAGE: Group = {
       summary: 'Show traffic totals for a period, by site, service, peer, client, day or uplink.',
       description:
         'Shows how much data a host sent to its peers and received from them. The default period is the ' +
-        "last 30 days. The 'Payload' figures count the data of clients and servers. The 'On the link' " +
+        "last 30 days. The 'Payload' figures count the data of clients and servers. The 'On the wire' " +
         "figures add Arctic's overhead, so use them to check a provider's bill. With --all, each host is " +
-        'listed separately. Do not add up the hosts, because both ends of a link count the same bytes. ' +
+        'listed separately. Do not add up the hosts, because both ends of a path count the same bytes. ' +
         'WHEN is a time such as 7d, yesterday, 2026-03-01 or 2026-03-01T12:00:00+01:00. If a period ends ' +
         'at a date, it includes that whole day.',
       flags: [

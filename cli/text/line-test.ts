@@ -33,7 +33,7 @@ export const WAY_NAMES = { ordinary: 'ordinary TCP', arctic: 'Arctic' } as const
 const USUAL_EXTRA_SECONDS = 5;
 
 const boundsText = (bounds: Bounds): string =>
-  `The test saturates the link with four transfers of ${bounds.seconds} s, with at most ${bounds.megabytes} MB in all. ` +
+  `The test saturates the path with four transfers of ${bounds.seconds} s, with at most ${bounds.megabytes} MB in all. ` +
   `It takes about ${4 * bounds.seconds + USUAL_EXTRA_SECONDS} s, ${testLimitMs(bounds) / 1_000} s at most. Ctrl-C stops it.`;
 
 async function follow(client: Client, serviceId: string, body: Bounds, report: Report): Promise<LineTest> {
@@ -50,7 +50,7 @@ async function follow(client: Client, serviceId: string, body: Bounds, report: R
     const step = 2 * WAYS.indexOf(way) + DIRECTIONS.indexOf(direction) + 1;
     report(printable(`${step} of 4: ${direction}, ${WAY_NAMES[way]}, ${figureText(mbps)} Mbit/s`));
   }
-  throw connectionFailure("the link test ended without a result. See the entry's journal.");
+  throw connectionFailure("the path test ended without a result. See the entry's journal.");
 }
 
 /** States the bounds, shows the progress on the status line, and gives the entry's result. Any member may be asked. */
@@ -115,7 +115,7 @@ function verdictText(result: LineTest): string {
 
 const LIMITS = {
   bandwidth_limit: "The service's bandwidth limit was the bottleneck.",
-  cpu: 'At least one transfer was limited by the CPU of the entry or exit, not by the link.',
+  cpu: 'At least one transfer was limited by the CPU of the entry or exit, not by the path.',
   bytes:
     "A transfer ended early because it reached the test's data limit. To raise the limit, use 'arctic services test --megabytes N'.",
 } as const;

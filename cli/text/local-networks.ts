@@ -91,7 +91,7 @@ export async function routeNotes(
     const entry = await client.get(`/v1/peers/${service.source_peer_id}`);
     if (entry.state !== 'active')
       return [
-        `Note: ${entry.name} is ${entry.state}, so Arctic could not check whether the route overlaps that host's local networks.`,
+        `Note: ${entry.name} is ${entry.state}, so Arctic could not check whether the route overlaps that host's attached networks.`,
       ];
     const routes: (NotedRoute & { readonly priority: number })[] = [];
     for (const number of numbers)

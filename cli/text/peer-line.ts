@@ -36,7 +36,7 @@ export function lineText({ line, services = [] }: Described, { output }: Context
   const tables = [
     line &&
       output.renderTable(LINE_ROWS, [
-        { title: 'LINK', value: ([title]) => title },
+        { title: 'PATH', value: ([title]) => title },
         column('TO THE PEER', 'out'),
         column('FROM THE PEER', 'in'),
       ]),

@@ -68,7 +68,7 @@ function measuredFields({ measurement, entry: { name, error } }: Speed): readonl
     ['Upload', paceLines(upload)],
     ['Incomplete', unmeasured === undefined ? [] : [unmeasured]],
     ['Connections', connections || failures ? [`${connections ?? 0} new, ${failures ?? 0} failed`] : []],
-    ['Link', lineLines(measurement)],
+    ['Path', lineLines(measurement)],
     ['VoIP loss', calls === undefined ? [] : [calls]],
     ['Clients', clientLines(measurement)],
     ['Same link', other_services.slice(0, MOST).map((one) => userLine(`service ${one.name}`, one))],

@@ -22,8 +22,8 @@ export interface HostUsage {
 const AMOUNTS: readonly (readonly [field: Amount, title: string, dispensable?: number])[] = [
   ['sent_bytes', 'SENT'],
   ['received_bytes', 'RECEIVED'],
-  ['line_sent_bytes', 'LINK SENT'],
-  ['line_received_bytes', 'LINK RECEIVED'],
+  ['line_sent_bytes', 'WIRE SENT'],
+  ['line_received_bytes', 'WIRE RECEIVED'],
   ['connections', 'CONNECTIONS', 2],
   ['failures', 'FAILED', 1],
 ];
@@ -74,7 +74,7 @@ export function gapsOf({ answer }: HostUsage): readonly string[] {
   return [
     unmeasuredText(answer),
     line_measured_ms < measured_ms
-      ? unmeasuredText({ ...answer, measured_ms: line_measured_ms }, 'bytes on the link')
+      ? unmeasuredText({ ...answer, measured_ms: line_measured_ms }, 'bytes on the wire')
       : undefined,
     WITHOUT_CLIENTS[clients],
   ].flatMap((gap) => gap ?? []);
@@ -89,7 +89,7 @@ export function usageText(host: HostUsage, zone: Zone, { output }: Context): str
     ['Payload', both(total.sent_bytes, total.received_bytes)],
     ...(sent === null || received === null
       ? []
-      : [['On the link', `${both(sent, received)}, with overhead`] as const]),
+      : [['On the wire', `${both(sent, received)}, with overhead`] as const]),
     ...(by === 'uplink' ? [] : uplinks).map(
       (one) => [`On ${one.name}`, both(one.line_sent_bytes, one.line_received_bytes)] as const,
     ),

@@ -8,7 +8,7 @@ export type Limit = (typeof LIMITS)[number];
 export type PastLimit = (typeof PAST_LIMITS)[number];
 
 const LIMIT_WORDS: Readonly<Record<Exclude<PastLimit, 'idle'>, string>> = {
-  line: 'limited by the link',
+  line: 'limited by the path',
   loss: 'limited by packet loss',
   bandwidth_limit: 'limited by its bandwidth limit',
   cpu: 'limited by the CPU',
@@ -19,7 +19,7 @@ const LIMIT_WORDS: Readonly<Record<Exclude<PastLimit, 'idle'>, string>> = {
 export const megabitsText = (mbps: number): string =>
   mbps < 0.1 ? `${figureText(mbps * 1_000)} kbit/s` : `${figureText(mbps)} Mbit/s`;
 
-/** `28 Mbit/s, limited by the link`. A newer agent may name further limits. */
+/** `28 Mbit/s, limited by the path`. A newer agent may name further limits. */
 export const paceText = ({
   mbps,
   limited_by,

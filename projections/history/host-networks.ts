@@ -1,4 +1,4 @@
-/** This host's local networks in the past, and the periods in which one took part of a route. Both come from `networks.changed`. */
+/** This host's attached networks in the past, and the periods in which one took part of a route. Both come from `networks.changed`. */
 
 import type { EventData } from '../../events/catalogue.ts';
 import type { AnyEvent, ArcticEvent } from '../../events/envelope.ts';

@@ -52,7 +52,7 @@ export interface ServiceFacts {
   readonly tunnelOutlastsTcp?: boolean | undefined;
   /** Traffic that the host counted on another way. */
   readonly counted?: readonly Fault[] | undefined;
-  /** The parts of its routes that the entry's local networks take. */
+  /** The parts of its routes that the entry's attached networks take. */
   readonly local?: readonly Fault[] | undefined;
 }
 

@@ -17,7 +17,7 @@ import {
 import type { Account } from './story.ts';
 
 export interface Outage {
-  /** One member, or both ends of a link when neither is to blame. */
+  /** One member, or both ends of a path when neither is to blame. */
   readonly members: readonly string[];
   /** The member's own record. */
   readonly downtimes: NonNullable<Account['downtimes']>[number][];

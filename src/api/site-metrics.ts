@@ -112,7 +112,7 @@ export function registerSiteMetrics(context: ApiContext): void {
   );
   gauge(
     'arctic_site_round_trip_seconds',
-    'On a full member, the RTT to each site with which it has a link.',
+    'On a full member, the RTT to each site to which it has a path.',
     ['site'],
     () =>
       statesNow().flatMap(({ name: site, rtt_ms }): Sample[] =>

@@ -49,7 +49,7 @@ export function LargestUsers({ host, of, range, version }: Props) {
       <>
         <Table columns={by === 'client' ? ['Client', 'Download', 'Upload'] : ['Service', 'Received', 'Sent']}>
           {rows.map((one) => row(one.name ?? one.key ?? 'all others', one.received_bytes, one.sent_bytes))}
-          {by === 'service' && received !== null && sent !== null && row('total on the link', received, sent)}
+          {by === 'service' && received !== null && sent !== null && row('total on the wire', received, sent)}
         </Table>
         <p class="muted">
           <Time of={data.since} /> to <Time of={data.until} />. {clients && NO_CLIENTS[clients]}

@@ -25,7 +25,7 @@ export function LineNow({ near, far, serviceId }: { near: End; far: End; service
   const figures = line
     ? LINE_ROWS.map(([title, text]) => [title, ...[line.in, line.out].map((one) => (one ? text(one) : '-'))])
     : [];
-  const tables = Object.entries({ 'Service now': services, 'Link now': figures }).filter(
+  const tables = Object.entries({ 'Service now': services, 'Path now': figures }).filter(
     ([, rows]) => rows.length > 0,
   );
   if (tables.length === 0) return null;

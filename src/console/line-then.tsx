@@ -41,7 +41,7 @@ export function LineThen({ entry, service, at }: { entry: string; service: strin
         {calls && row('VoIP loss', calls)}
       </Table>
       {data.line && (
-        <Table columns={['Link', 'Then', 'Usually']}>
+        <Table columns={['Path', 'Then', 'Usually']}>
           {LINE_ROWS.map(([title, key, text]) =>
             row(
               title,

@@ -61,7 +61,7 @@ function Console() {
         <p class="muted">Your network, now and at any past time. The console is read-only.</p>
         <Problem error={error} />
         <p>
-          Run <code>arctic console</code> and open its link, or sign in with a credential.
+          Run <code>arctic console</code> and open its URL, or sign in with a credential.
         </p>
         <label>
           Client ID

@@ -16,7 +16,7 @@ export type EngineRoutes = readonly Omit<SortedClass<EngineRoute>, 'sum'>[];
 
 /** How both engines treat the traffic of a service, in both directions. */
 export interface Treatment {
-  /** Its class on a saturated link (src/native/line/claims.h). Absent: normal. */
+  /** Its class on a saturated path (src/native/line/claims.h). Absent: normal. */
   readonly trafficClass?: 'high' | 'low';
   /** Its payload never takes a standby path. */
   readonly avoidsStandby?: true;

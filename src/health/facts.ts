@@ -232,7 +232,7 @@ export interface Way {
 }
 
 export interface Site {
-  /** The directly connected networks, without those of containers. */
+  /** The attached networks, without those of containers. */
   readonly networks: readonly { readonly device: string; readonly address: string; readonly cidr: string }[];
   readonly ways: readonly Way[];
   /** The interfaces that have a default route in any table, apart from the LANs that this host routes. */

@@ -11,7 +11,7 @@ import { MARK } from '../rules/state.ts';
 import { hopsOf, interfacesOf, isOwnLink, readSnapshot } from './snapshot.ts';
 
 const MAIN_TABLE = 254;
-/** Of the routes to directly connected networks. */
+/** Of the routes to attached networks. */
 const RTPROT_KERNEL = 2;
 /** Each probe holds two sockets. */
 const MOST_PROBES = 32;

@@ -108,7 +108,7 @@ export function createConnections(host: Host, order: LineTestOrder): Connections
     const welcome = await receive(channel, Welcome);
     if ('congestion' in welcome)
       return { channel, congestion: job === 'download' ? welcome.congestion : congestion };
-    if (welcome.refused === 'busy') throw new ExitBusy(`${exit.name} is busy with another link test`);
+    if (welcome.refused === 'busy') throw new ExitBusy(`${exit.name} is busy with another path test`);
     throw new Fault(
       `${exit.name} ${welcome.refused === 'service' ? 'does not run the service' : 'has ended the test'}`,
     );

@@ -27,14 +27,14 @@ export function createLineTester(host: Host, logger: Logger): Tester {
   /** With the peer, for the relay's flows. */
   const accepted = new Map<Channel, string | undefined>();
   const stopping = () =>
-    new ArcticError('UNAVAILABLE', "the link test ended: the entry's agent is stopping.");
+    new ArcticError('UNAVAILABLE', "the path test ended: the entry's agent is stopping.");
 
   function accept(socket: Socket, peerId: string | undefined, serve: (channel: Channel) => Promise<void>) {
     const channel = createChannel(socket, clock);
     accepted.set(channel, peerId);
     channel.limit(PATIENCE_MS);
     void serve(channel)
-      .catch((err: unknown) => logger.debug({ err }, 'a connection of a link test ended'))
+      .catch((err: unknown) => logger.debug({ err }, 'a connection of a path test ended'))
       .finally(() => {
         accepted.delete(channel);
         channel.close();
@@ -60,7 +60,7 @@ export function createLineTester(host: Host, logger: Logger): Tester {
       order.signal.throwIfAborted();
       if (stopped) throw stopping();
       if (running !== undefined || exit.isBusy())
-        throw new ArcticError('CONFLICT', 'the entry is busy with another link test; try again in a minute.');
+        throw new ArcticError('CONFLICT', 'the entry is busy with another path test; try again in a minute.');
       const own = new AbortController();
       running = own;
       const end = (): void => {

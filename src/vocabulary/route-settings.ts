@@ -55,7 +55,7 @@ const ADDED = {
     kind: 'boolean',
     default: false,
     unset: true,
-    help: "Also capture traffic to the entry's directly connected networks.",
+    help: "Also capture traffic to the entry's attached networks.",
     added: { event: 'route.include_local_set' },
   },
   include_site: {

@@ -61,7 +61,7 @@ const TABLE = {
     placeholder: 'TYPE',
     key: 'transport_type',
     title: 'Transport',
-    help: "Transport between the peers. 'auto' uses KCP (UDP) on high-latency or slow links, and TCP otherwise.",
+    help: "Transport between the peers. 'auto' uses KCP (UDP) on high-latency or slow paths, and TCP otherwise.",
   },
   fully_transparent: {
     kind: 'boolean',
@@ -131,7 +131,7 @@ const TABLE = {
     key: 'qos.class',
     title: 'Class',
     letter: 'C',
-    help: "Share of a saturated link between two peers. The classes 'high', 'normal' and 'low' have the weights 100, 10 and 1.",
+    help: "Share of a saturated path between two peers. The classes 'high', 'normal' and 'low' have the weights 100, 10 and 1.",
     added: { event: 'service.class_set' },
   },
   use_standby: {

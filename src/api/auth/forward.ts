@@ -61,7 +61,7 @@ function proofFor(context: ApiContext, peer: PeerView, request: FastifyRequest):
     throw new ArcticError(
       'FORBIDDEN',
       `${peer.name} is a limited member, so this agent does not forward changes, secrets or recovery ` +
-        'tokens to it. Omit --peer, or run the command directly on the limited member.',
+        'tokens to it. Omit --peer, or run the command on the limited member.',
     );
   if (clientId === null) return {};
   return {

@@ -128,7 +128,7 @@ export function createGatekeeper(context: ApiContext) {
     throw new ArcticError(
       'UNAVAILABLE',
       `the request did not reach peer ${id}: a different agent responded at that peer's address. Run ` +
-        `the command directly on the peer, or correct the peer's address: arctic peers update ${id} ` +
+        `the command on the peer, or correct the peer's address: arctic peers update ${id} ` +
         '--address HOST:PORT',
     );
   }

@@ -62,8 +62,8 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
     if (request.caller.kind !== 'client' || request.headers[HOP_HEADER] !== undefined)
       throw new ArcticError(
         'INVALID_REQUEST',
-        `a link test must run on the service's entry, ${entry.name}, and this request cannot be ` +
-          `forwarded to that host. Run the command directly on ${entry.name}. To run it from another ` +
+        `a path test must run on the service's entry, ${entry.name}, and this request cannot be ` +
+          `forwarded to that host. Run the command on ${entry.name}. To run it from another ` +
           'member, use a normal credential instead of the recovery token, and omit --peer.',
       );
     request.headers['x-arctic-peer'] = entry.id;
@@ -87,7 +87,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
       );
       return events[0]?.id ?? null;
     } catch (err) {
-      logger.warn({ err, service: service.id }, 'the result of a link test was not recorded');
+      logger.warn({ err, service: service.id }, 'the result of a path test was not recorded');
       return null;
     }
   }
@@ -139,7 +139,7 @@ export function lineTestEndpoints(app: App, context: ApiContext): void {
         } satisfies Static<typeof LineTest>);
       } catch (err) {
         if (!(err instanceof ArcticError))
-          logger.error({ err, request_id: request.id }, 'a link test failed');
+          logger.error({ err, request_id: request.id }, 'a path test failed');
         answer.fail(err);
       }
     },

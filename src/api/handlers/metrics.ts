@@ -167,7 +167,7 @@ export function metricEndpoints(app: App, context: ApiContext): void {
   });
   new Gauge({
     name: 'arctic_service_limited',
-    help: 'Current bottleneck of each service. The value is 1, and a label names the bottleneck: `line` (the link), bandwidth_limit, cpu, application, idle, or unknown.',
+    help: 'Current bottleneck of each service. The value is 1, and a label names the bottleneck: `line` (the path), bandwidth_limit, cpu, application, idle, or unknown.',
     labelNames: ['service', 'name', 'direction', 'by'],
     registers,
     collect() {

@@ -6,7 +6,7 @@ const Percent = (description: string) => Type.Number({ minimum: 0, maximum: 100,
 const CallLoss = Nullable(
   Type.Object(
     {
-      before_percent: Percent('Packet loss on the link, before FEC.'),
+      before_percent: Percent('Packet loss on the path, before FEC.'),
       after_percent: Percent('Packet loss that remains after FEC.'),
       packets: Type.Integer({ minimum: 0 }),
     },

@@ -133,7 +133,7 @@ export const Effect = Type.Unsafe<EffectData>(
         ),
       ),
       unknown_networks: Type.Array(Named, {
-        description: 'Hosts whose local networks are unknown. The analysis assumes that they have none.',
+        description: 'Hosts whose attached networks are unknown. The analysis assumes that they have none.',
       }),
     },
     strict,

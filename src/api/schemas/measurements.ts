@@ -26,7 +26,7 @@ const amounts = {
   ),
   received_bytes: Count('Payload that this host received from its peers.'),
   line_sent_bytes: Unknowable(
-    "Bytes on the wire sent to peers, including all of Arctic's overhead. Null for a service or client, because those share the link.",
+    "Bytes on the wire sent to peers, including all of Arctic's overhead. Null for a service or client, because those share the path.",
   ),
   line_received_bytes: Unknowable('Bytes on the wire received from peers.'),
   connections: Unknowable('New TCP connections. Null for a client.'),
@@ -132,10 +132,10 @@ export const PastPace = Type.Object(
 const LineValues = Type.Object(
   {
     download_mbps: Unknowable(
-      "The link's bandwidth from the exit to the entry, measured while the link was full.",
+      "The path's bandwidth from the exit to the entry, measured while the path was full.",
     ),
     upload_mbps: Unknowable(
-      "The link's bandwidth from the entry to the exit, measured while the link was full.",
+      "The path's bandwidth from the entry to the exit, measured while the path was full.",
     ),
     round_trip_ms: Unknowable('With queues.'),
     loss_percent: Unknowable('The value for the worse direction.'),
@@ -156,9 +156,9 @@ export const Measurement = Type.Object(
     upload: Nullable(PastPace),
     connections: Unknowable('New TCP connections.'),
     failures: Unknowable('TCP connections that were refused or failed.'),
-    line: Nullable(LineValues, { description: 'The link to that peer during the period.' }),
+    line: Nullable(LineValues, { description: 'The path to that peer during the period.' }),
     usual_line: Nullable(LineValues, {
-      description: "The link's median values in the week around the period.",
+      description: "The path's median values in the week around the period.",
     }),
     call_loss: Type.Optional(CallLosses),
     other_services: Type.Array(

@@ -504,7 +504,7 @@ export const OPERATIONS = {
   },
   'GET /v1/networks': {
     id: 'listNetworks',
-    summary: 'List the networks that this host is directly connected to',
+    summary: 'List the networks that are attached to this host',
     scope: 'services.read',
     forSites: 'question',
     answers: { 200: LocalNetworks },

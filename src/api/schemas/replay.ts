@@ -42,7 +42,7 @@ export const Replayed = Type.Object(
       }),
     ),
     networks: Type.Optional(
-      Type.Array(RecordedNetwork, { description: "The local networks that lay in this host's routes." }),
+      Type.Array(RecordedNetwork, { description: "The attached networks that lay in this host's routes." }),
     ),
     late: Type.Optional(LateChanges),
   },
@@ -81,7 +81,7 @@ export const StateCompared = Type.Object(
           },
           strict,
         ),
-        { description: "The local networks in this host's routes that differ." },
+        { description: "The attached networks in this host's routes that differ." },
       ),
     ),
     changes: Type.Array(

@@ -45,7 +45,7 @@ export const LineFigures = Type.Object(
       Type.Number({
         minimum: 0,
         description:
-          "Arctic's share of the link's bandwidth, including headers. Null before the first transfer.",
+          "Arctic's share of the path's bandwidth, including headers. Null before the first transfer.",
       }),
     ),
     limit_found: Type.Boolean({ description: 'False while `rate_mbps` is only a lower bound.' }),
@@ -64,8 +64,8 @@ export const LineFigures = Type.Object(
         description: 'Packet loss caused by congestion. Null when the measurements are older than 3 s.',
       }),
     ),
-    full: Type.Boolean({ description: 'True while the link is the bottleneck.' }),
-    shared: Type.Boolean({ description: 'True while other traffic is causing queuing on the link.' }),
+    full: Type.Boolean({ description: 'True while the path is the bottleneck.' }),
+    shared: Type.Boolean({ description: 'True while other traffic is causing queuing on the path.' }),
     cpu_bound: Type.Boolean({ description: 'A relay thread of the sending host is saturated now.' }),
     age_ms: Type.Number({ minimum: 0, description: 'The age of the measurements.' }),
   },
@@ -76,7 +76,7 @@ export const LineNow = Type.Object(
   { out: Nullable(LineFigures), in: Nullable(LineFigures) },
   {
     ...strict,
-    description: 'Measurements of the link from the queried host to the peer (`out`) and back (`in`).',
+    description: 'Measurements of the path from the queried host to the peer (`out`) and back (`in`).',
   },
 );
 

@@ -172,7 +172,7 @@ export function Picture({ nodes, lines, found, room: { width, height } }: Props)
 
 const LEGEND = [
   ['hub', 'up', 'link to the hub'],
-  ['standby', 'ready', 'to the standby'],
+  ['standby', 'ready', 'to the standby hub'],
   ['direct', 'up', 'direct path'],
   ['custom', 'up', 'service'],
 ] as const;

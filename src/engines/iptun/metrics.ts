@@ -108,7 +108,7 @@ export function registerTunnelMetrics(
   });
   registerFigures(registry, {
     name: 'arctic_tunnel_dropped_total',
-    help: 'Tunnel packets dropped, by reason. The reasons unready, socket, limit, and `line` (the link is full) are outbound; the others are inbound.',
+    help: 'Tunnel packets dropped, by reason. The reasons unready, socket, limit, and `line` (the path is full) are outbound; the others are inbound.',
     labelNames: ['peer', 'name', 'reason'],
     read(give) {
       for (const one of stats().peers)

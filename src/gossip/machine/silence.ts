@@ -29,7 +29,7 @@ export interface SilenceDeps {
   readonly peerCount: () => number;
   /** False leaves the peer to SWIM. */
   readonly isWatched: (link: Link) => boolean;
-  /** The first probe waits for its reply until the end, for the sake of slow links. The others are retries for lossy ones. */
+  /** The first probe waits for its reply until the end, for the sake of slow paths. The others are retries for lossy ones. */
   readonly probe: (link: Link, isFirst: boolean) => void;
   readonly suspect: (link: Link) => void;
   readonly giveUp: (link: Link, silentMs: number) => void;

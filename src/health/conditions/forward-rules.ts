@@ -65,7 +65,7 @@ export const INTERNET_BLOCKED: Condition = {
   severity: 'warning',
   area: 'kernel',
   summary:
-    "The firewall of the hub or its standby drops the internet traffic of the sites with '--internet-through hub'.",
+    "The firewall of the hub or the standby hub drops the internet traffic of the sites with '--internet-through hub'.",
   symptoms: ['Connection timeout'],
   detect: ({ internetExit }) =>
     internetExit?.obstacles.map(({ table, chain, program, steps }) => ({

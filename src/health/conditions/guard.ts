@@ -72,7 +72,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
     severity: 'info',
     area: 'services',
     summary:
-      'A local network is down. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.',
+      'An attached network is down. Arctic drops decrypted traffic for that network, so that the traffic cannot leak out over the default route.',
     symptoms: ['Traffic is not being routed'],
     detect: ({ guard }) =>
       guard &&
@@ -149,7 +149,7 @@ export const GUARD_CONDITIONS: readonly Condition[] = [
       guard &&
       (guard.unknown ?? []).slice(0, MAX_NAMED).map((cidr) => ({
         subject: cidr,
-        text: `this exit knows no local network for ${cidr}, a destination of a service with reject. Decrypted traffic for that network takes the default route.`,
+        text: `this exit knows no attached network for ${cidr}, a destination of a service with reject. Decrypted traffic for that network takes the default route.`,
         steps: [
           step('If the network is on a port of this host, bring that port up.'),
           asRoot(

@@ -233,7 +233,7 @@ export const HOST_CONDITIONS: readonly Condition[] = [
     symptoms: ['High latency'],
     detect: lacks(
       'bbr',
-      'the kernel cannot load BBR, so the TCP transport is slower on links with packet loss.',
+      'the kernel cannot load BBR, so the TCP transport is slower on paths with packet loss.',
       load('tcp_bbr', 'CONFIG_TCP_CONG_BBR'),
     ),
   },

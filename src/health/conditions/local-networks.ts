@@ -46,7 +46,7 @@ export const LOCAL_NETWORK_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      "A local network of this host, such as a Docker bridge, takes part of a route. That traffic doesn't reach the remote site, and is NOT encrypted.",
+      "An attached network of this host, such as a Docker bridge, takes part of a route. That traffic doesn't reach the remote site, and is NOT encrypted.",
     symptoms: ['Traffic is not being routed'],
     detect: ofServicesWith('taken', (service) => {
       const { name, taken = [] } = service;
@@ -80,7 +80,7 @@ export const LOCAL_NETWORK_CONDITIONS: readonly Condition[] = [
       return (
         first && {
           ...(clash === undefined && { severity: 'info' }),
-          text: `service ${name} has reject, so it also carries the uplink's network ${listOf(onUplinks)}. Clients do not reach the hosts on that link.`,
+          text: `service ${name} has reject, so it also carries the uplink's network ${listOf(onUplinks)}. Clients do not reach the hosts on that network.`,
           steps: [
             clash ? renumber(clash) : step('If no client needs those hosts, no action is needed.'),
             ...exclude(service, first, 'Or keep that network local, NOT encrypted.'),

@@ -58,7 +58,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
       'tunnel_link',
       'arctic peers update PEER --tunnel-port PORT',
       (name) => `the tunnel to peer ${name} uses TCP, because UDP is blocked.`,
-      'No action is needed. For better VoIP on a link with packet loss, open TUNNEL_PORT (UDP). The tunnel then switches back to UDP automatically.',
+      'No action is needed. For better VoIP on a path with packet loss, open TUNNEL_PORT (UDP). The tunnel then switches back to UDP automatically.',
     ),
   },
   {
@@ -189,7 +189,7 @@ export const PEER_PORT_CONDITIONS: readonly Condition[] = [
     code: 'peer-udp-throttled',
     severity: 'warning',
     area: 'peers',
-    summary: "The link to a peer throttles UDP, so services with the transport 'auto' use TCP.",
+    summary: "The path to a peer throttles UDP, so services with the transport 'auto' use TCP.",
     symptoms: ['High latency'],
     detect: ofPeersWith(
       'throttle',

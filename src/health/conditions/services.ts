@@ -111,11 +111,10 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     code: 'service-direct',
     severity: 'critical',
     area: 'services',
-    summary:
-      'A service is stopped or cannot reach an exit, so its traffic is bypassed: sent directly and unencrypted.',
+    summary: 'A service is stopped or cannot reach an exit, so its traffic is bypassed: sent unencrypted.',
     symptoms: ['Traffic goes past a service', 'Traffic is not being routed', 'High latency'],
     detect: ofStopped('direct', (service, why, isExitDown) => ({
-      text: `service ${service.name} is bypassed, so new connections are sent directly and unencrypted: ${why}.${service.bypassed ? ` Packets so far: ${service.bypassed}.` : ''}`,
+      text: `service ${service.name} is bypassed, so new connections are sent unencrypted: ${why}.${service.bypassed ? ` Packets so far: ${service.bypassed}.` : ''}`,
       steps: [
         endStop(isExitDown),
         changeService(
@@ -224,7 +223,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
     severity: 'warning',
     area: 'services',
     summary:
-      "A route that was created with Arctic 1.4 sends traffic for one of this host's local networks to the remote site.",
+      "A route that was created with Arctic 1.4 sends traffic for one of this host's attached networks to the remote site.",
     symptoms: ['Traffic is not being routed'],
     detect: ofServicesWith('neighbours', (service) => {
       const { id, name, neighbours = [] } = service;
@@ -243,7 +242,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
             ),
             changeService(
               service,
-              'Or confirm that the route should include these local networks.',
+              'Or confirm that the route should include these attached networks.',
               `arctic routes update ${first.route} --service ${id} --include-local`,
             ),
           ],
@@ -265,7 +264,7 @@ export const SERVICE_CONDITIONS: readonly Condition[] = [
         fault && {
           text:
             `service ${name} carries only TCP: ${fault.detail}. Other protocols ` +
-            `${fault.traffic === 'refused' ? 'are rejected' : 'are bypassed (sent directly, unencrypted)'}.`,
+            `${fault.traffic === 'refused' ? 'are rejected' : 'are bypassed (unencrypted)'}.`,
           steps: [
             step(
               `Open UDP ${port} (TUNNEL_PORT) between the hosts. You need to open the port on only one of them.`,

@@ -123,7 +123,7 @@ function unheld({ site, address, partner, fault }: PairFacts): Instance {
 const cutOff = ({ site, address, partner }: PairFacts): Instance => ({
   subject: address,
   severity: 'warning',
-  text: `no host in the LAN of ${address} replies to this gateway, so ${partner} carries the traffic of site ${site} without a standby.`,
+  text: `no host in the LAN of ${address} replies to this gateway, so ${partner} carries the traffic of site ${site} without an idle gateway.`,
   steps: [step("Check this gateway's cable, and the VLAN of its switch port.")],
 });
 
@@ -154,7 +154,7 @@ export const SITE_CONDITIONS: readonly Condition[] = [
     severity: 'critical',
     area: 'services',
     summary:
-      "A gateway has lost its route or its link to the networks of its site. The severity is 'warning' if it still reaches one of them, or while its partner holds the shared address.",
+      "A gateway has lost its route or its carrier to the networks of its site. The severity is 'warning' if it still reaches one of them, or while its partner holds the shared address.",
     symptoms: ['Traffic is not being routed', 'Connection timeout'],
     detect({ guard, siteFacts }) {
       if (guard === undefined) return undefined;

@@ -108,7 +108,7 @@ const each =
       ...tell(one, uplinkSubject(one), uplinks),
     }));
 
-const USAGE = 'See how much data the standby has used.';
+const USAGE = 'See how much data the standby uplink has used.';
 
 const common = { severity: 'warning', area: 'peers' } as const;
 

@@ -86,7 +86,7 @@ export function createLineCounts(options: LineCountsOptions, deps: LineCountsDep
       if (reason !== failure?.reason)
         logger.warn(
           { reason },
-          'cannot count the bytes on the link, so they read as unknown; traffic is not affected',
+          'cannot count the bytes on the wire, so they read as unknown; traffic is not affected',
         );
       [table, hasGap, failure] = [undefined, true, { reason, at: clock.monotonic() }];
       return null;

@@ -92,7 +92,7 @@ export const countedFault = (
   since: string,
 ) => ({ ...countedLapse({ side, outcome, count, sample, suspect }, on_failure), since });
 
-/** A local network of the entry has taken a part of a route. */
+/** An attached network of the entry has taken a part of a route. */
 export const localLapse = (taken: {
   readonly cidr: string;
   readonly interface: string;

@@ -145,7 +145,7 @@ t.test('why it was slow yesterday', { timeout: 300_000 }, async (t) => {
     history(2, 'lossy', '14:20'),
     history(2, 'full', '16:00'),
   ]);
-  t.match(full, /Download: .* limited by the link/);
+  t.match(full, /Download: .* limited by the path/);
   t.match(capped, /Download: .* limited by its bandwidth limit/);
   t.match(trickle, /Download: .* limited by the application/);
   t.match(busy, /Download: .* limited by the CPU/);

@@ -69,8 +69,8 @@ t.test('one-way.md', LIMIT, async (t) => {
   showsBlock(t, await sydney.sees(SUMMARY), block);
   for (const question of [SUMMARY, /\? Network behind/]) await sydney.accept(question, /./);
   await sydney.accept(/\? Where is this host/, /gateway/);
-  await sydney.answer(/\? Run a link test/);
-  const asked = await sydney.sees(/\* Run a link test.*Yes/);
+  await sydney.answer(/\? Run a path test/);
+  const asked = await sydney.sees(/\* Run a path test.*Yes/);
   showsBlock(
     t,
     asked + (await sydney.sees(/Waiting for the first client/, 180_000)),

@@ -99,8 +99,8 @@ export async function placeAndTest(
   lineTest = false,
 ): Promise<string> {
   await person.choose(/\? Where is this host in the network\?\n/, new RegExp(`^${PLACEMENTS[placement]}`));
-  if (/\? Also carry/.test(await person.sees(/\? (Also carry|Run a link test)/)))
+  if (/\? Also carry/.test(await person.sees(/\? (Also carry|Run a path test)/)))
     await person.answer(/\? Also carry/);
-  await person.answer(/\? Run a link test/, lineTest ? 'y' : 'n');
+  await person.answer(/\? Run a path test/, lineTest ? 'y' : 'n');
   return person.sees(/^While .* is unreachable, this traffic/m, 180_000);
 }

@@ -1,4 +1,4 @@
-/** A host's local networks are in its log, so every question about the past has them. */
+/** A host's attached networks are in its log, so every question about the past has them. */
 import { writeFileSync } from 'node:fs';
 import t from 'tap';
 import { atDesk } from './desk.ts';

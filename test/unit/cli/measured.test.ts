@@ -106,7 +106,7 @@ t.test('history says why a service was slow', async (t) => {
   Upload:      idle
   Incomplete:  the figures are missing for 20 s of this period
   Connections: 12 new, 1 failed
-  Link:        round trip 52 ms (usually 48 ms)
+  Path:        round trip 52 ms (usually 48 ms)
                loss 25 % (usually 0.1 %)
   Clients:     10.1.0.7: download 2.9 Mbit/s
                others: download 0.2 Mbit/s
@@ -165,12 +165,12 @@ t.test('usage', async (t) => {
   t.equal(
     (await run('usage', '--by', 'day')).stdout,
     `Usage of london, 2025-03-01 00:00 to 2025-03-03 00:00 UTC
-DAY            SENT  RECEIVED  LINK SENT  LINK RECEIVED  FAILED  MEASURED
+DAY            SENT  RECEIVED  WIRE SENT  WIRE RECEIVED  FAILED  MEASURED
 2025-03-01  1.23 GB   40.0 GB    2.00 GB        42.3 GB       0  1 d 0 h
 2025-03-02        -         -          -              -       -  no
 
 Payload:      41.2 GB (sent 1.23 GB, received 40.0 GB)
-On the link:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
+On the wire:  44.3 GB (sent 2.00 GB, received 42.3 GB), with overhead
 Incomplete:   the figures are missing for 1 d 0 h of this period
 `,
   );

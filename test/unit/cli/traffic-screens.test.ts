@@ -1,4 +1,4 @@
-/** The sentences about hubs, flows and link tests. The tests on real hosts assert the same facts as JSON. */
+/** The sentences about hubs, flows and path tests. The tests on real hosts assert the same facts as JSON. */
 import t, { type Test } from 'tap';
 import { followChain } from '../../../cli/members/which-chain.ts';
 import { reachedColumn, reachedText } from '../../../cli/text/reached.ts';
@@ -23,7 +23,7 @@ async function screensOf(t: Test, url: string, lines: readonly string[]): Promis
   return screens.join('\n').replaceAll(/\b([a-z]{3,4})_[\dA-Z]{26}\b/g, '$1_ID');
 }
 
-t.test('a link test, and connections that wait', async (t) => {
+t.test('a path test, and connections that wait', async (t) => {
   const failed = { error: 'the API port of paris: connection refused' };
   const figures = {
     ...LINE_FIGURES,

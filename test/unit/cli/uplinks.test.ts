@@ -103,10 +103,10 @@ t.test('uplinks are declared, refused, exported, rolled back and counted', async
   agent.clock.advance(2_000);
   await agent.measurements.read();
   const usage = 'usage --since 2020-01-01 --until 2099-01-01';
-  t.match(await good(usage), /On the link: +10\.0 MB.*\nOn lte0: +3\.00 MB.*\nOn wan1: +7\.00 MB/);
+  t.match(await good(usage), /On the wire: +10\.0 MB.*\nOn lte0: +3\.00 MB.*\nOn wan1: +7\.00 MB/);
   t.match(
     await good(`${usage} --by uplink`),
-    /UPLINK +LINK SENT +LINK RECEIVED\nwan1 +1\.00 MB +6\.00 MB\nlte0 +0 B +3\.00 MB\n\n/,
+    /UPLINK +WIRE SENT +WIRE RECEIVED\nwan1 +1\.00 MB +6\.00 MB\nlte0 +0 B +3\.00 MB\n\n/,
   );
   t.match(
     (await run(`${usage} --by uplink --with london`)).stderr,

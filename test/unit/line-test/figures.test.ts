@@ -103,7 +103,7 @@ t.test('the verdict', async (t) => {
     judged([at(900, 'bytes'), at(10, 'bandwidth_limit')]),
     /^no_gain: .* uploads are slower \(10 Mbit\/s against 900\)\. The service's bandwidth limit was the bottleneck\.$/,
   );
-  t.match(judged([at(4_000, 'cpu'), at(3_900, 'bytes')]), /the CPU of the entry or exit, not by the link/);
+  t.match(judged([at(4_000, 'cpu'), at(3_900, 'bytes')]), /the CPU of the entry or exit, not by the path/);
   t.match(
     judged([at(2), at(400, 'bytes')]),
     /^faster: .*A transfer ended early because it reached the test's data limit/,

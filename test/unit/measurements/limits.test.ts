@@ -133,13 +133,13 @@ t.test('the bytes of all protocols become rates, by side', async (t) => {
   const services = [moving('web', 'tcp', 0, 2), moving('back', 'tcp', 5, 0), moving('deleted', 'tcp', 1, 1)];
   await host.pass(2_000, { ...NOTHING, services });
   t.same(words(), [
-    ['web', '2 Mbit/s, limited by the link', 'idle'],
+    ['web', '2 Mbit/s, limited by the path', 'idle'],
     ['back', '5 Mbit/s, limited by its bandwidth limit', 'idle'],
   ]);
   await host.pass(2_000, { ...NOTHING, services: [...services, moving('calls', 'other', 0, 25)] });
   t.same(words(), [
     ['web', '2 Mbit/s, limited by the application', 'idle'],
     ['back', '5 Mbit/s, limited by its bandwidth limit', 'idle'],
-    ['calls', '25 Mbit/s, limited by the link', 'idle'],
+    ['calls', '25 Mbit/s, limited by the path', 'idle'],
   ]);
 });
