@@ -48,7 +48,7 @@ export const PairWays = Type.Optional(
     ),
     {
       description:
-        'The pairs of branches that have had traffic lately, or have a link. Any other pair takes the hub. A limited member lists only its own pairs, and so does an answer about the past.',
+        'The pairs of branches that have had traffic lately, or have a link. Any other pair takes the hub. A limited member lists only its own pairs, and so does a response about the past.',
     },
   ),
 );
