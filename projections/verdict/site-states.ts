@@ -185,7 +185,7 @@ function otherLinks(id: string, shown: string | undefined, index: SiteIndex): re
         )}`;
   return [
     standby && standby !== shown && standby !== own?.id ? `uses ${nameOf(standby)}` : [],
-    named('no direct path to', direct.filter(isOnFallback)),
+    named('takes the hub for', direct.filter(isOnFallback)),
     named(
       'linked to',
       direct.filter((one) => !isOnFallback(one)),

@@ -151,6 +151,7 @@ const SITES: readonly JsonRun[] = [
   { command: 'sites update', argv: put('far', '--remove-networks', '10.91.30.0/24') },
   { command: 'sites link', argv: put('far', 'third') },
   { command: 'sites list' },
+  { command: 'sites get', argv: put('far') },
   { command: 'sites unlink', argv: put('far', 'third') },
   { command: 'sites delete', argv: put('third', '--yes') },
   { command: 'sites create', argv: put('shop', '--networks', '10.91.32.0/24') },

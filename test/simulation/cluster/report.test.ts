@@ -159,3 +159,12 @@ t.test('availability.csv has the same figures', async (t) => {
     ]),
   );
 });
+
+t.test("only a branch's route to all sites may take a direct path", async (t) => {
+  const marked = whole.routes.filter(({ may_be_direct }) => may_be_direct);
+  t.ok(marked.length > 0);
+  t.strictSame(
+    marked,
+    whole.routes.filter(({ flows }) => flows.includes('all sites')),
+  );
+});

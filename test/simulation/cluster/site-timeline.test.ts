@@ -42,7 +42,7 @@ t.test('the timeline tells what each command did to the sites', (t) =>
       changes.slice(2, 4).map(({ text }) => text),
       [
         'site rome created: +10.91.3.0/24, +gateway rome',
-        'sites connected through hq; branches reach each other',
+        'sites connected through hq; branches reach each other; direct paths between branches turned on',
       ],
       'status tells the same',
     );

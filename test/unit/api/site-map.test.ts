@@ -10,7 +10,7 @@ t.test('a new layout is one change, however many services it brings', async (t) 
   const { changes } = await call('GET', '/v1/history/outline');
   t.match(
     changes.find(({ text }) => text.startsWith('sites connected')),
-    { text: /linked directly$/, more: 0 },
+    { text: /linked directly; direct paths between branches turned on$/, more: 0 },
   );
 });
 

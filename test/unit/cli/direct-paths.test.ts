@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap';
 import { waySections } from '../../../cli/text/ways.ts';
 import { EMPTY_REPORT } from '../../../src/api/state/own-report.ts';
+import { linesOf } from '../../../src/console/sites/lines.ts';
 import { undoCommand } from '../../../src/console/undo.ts';
 import type { SiteWay, WayReason } from '../../../src/vocabulary/direct-paths.ts';
 import { cluster } from '../compose/played-cluster.ts';
@@ -35,6 +36,14 @@ t.test('new sites get direct paths, and a file without the key keeps the value',
   t.equal(value(), undefined, 'an adopted cluster stays on the hub');
   const change = { resource: 'layout', before: {}, after: {}, fields: [{ field: 'direct_paths' }] };
   t.match(undoCommand(change), /sites connect --direct-paths off/);
+});
+
+t.test('direct paths stay off while a member runs 1.11', async (t) => {
+  const { agent, good, run } = await cluster(t, '1.11.0');
+  await good('sites create hq --networks 10.0.0.0/24');
+  await run('sites connect --yes');
+  t.equal(agent.views.sites().layout?.direct_paths, undefined);
+  t.match(await run('sites connect --direct-paths auto --yes'), { stderr: /needs v2.0.0 on every member/ });
 });
 
 /** The agent is the gateway of the site `hq`, which is a branch unless it is the hub. */
@@ -133,4 +142,16 @@ t.test('status names only a few of many pairs', async (t) => {
   t.match(waySections([...ways, pair('hub', 'quiet')], false), [
     { title: /500 in use/, count: 509, entries: { length: 4, 1: /direct/, 2: /hub/ } },
   ]);
+});
+
+t.test('the map draws a direct path in use, and a link on the hub as no fault', async (t) => {
+  const site = (id: string, links: object[] = []) => ({
+    ...{ id, role: id === 'hq' ? 'hub' : 'branch', state: 'connected', gateways: [], links },
+  });
+  const sites = [site('hq'), site('a', [{ from_id: 'a', to_id: 'b', exit_id: 'hq' }]), site('b'), site('c')];
+  const lines = linesOf(sites, [['a', 'b']], [{ site_ids: ['c', 'a'], way: 'direct', rtt_ms: 2 }]);
+  t.strictSame(
+    lines.flatMap(({ key, kind, state, rtt_ms }) => (kind === 'direct' ? `${key} ${state} ${rtt_ms}` : [])),
+    ['a,b via hub null', 'a,c up 2'],
+  );
 });
