@@ -103,16 +103,14 @@ function withoutForwardRules(t) {
 function withMappedNetworks(t) {
   const host = offices(
     [HERE, `${HERE}=10.201.9.0/24`, '192.168.1.0/24=10.201.1.0/24', 'fd00:1::/64=fdc9:1::/64'],
-    {
-      acme: [`${HERE}=${PARIS}`],
-    },
+    { paris: [`${HERE}=${PARIS}`] },
   )(t);
   host.change({
     kind: 'create_service',
     settings: {
       name: 'web',
       source_peer_id: host.hq,
-      target_peer_id: host.admit('cloud'),
+      target_peer_id: host.admit('vps'),
       on_failure: 'reject',
     },
     routes: [{ priority: 1, dest_cidr: '203.0.113.0/24' }],
@@ -120,6 +118,7 @@ function withMappedNetworks(t) {
   return host;
 }
 
+/** Drawn packets use the tunnels 2 and 3, so the name of every peer must sort after `hq`. */
 export const GATEWAYS = {
   entry: oneWay('entry', 'direct'),
   'entry-reject': oneWay('entry', 'reject'),
