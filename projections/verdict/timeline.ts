@@ -130,13 +130,19 @@ export function timelineOf(
   function isInFocus(
     entry: Entry,
     subject: string | null | undefined,
-    { services, members }: Focus,
+    { filter, services, members }: Focus,
   ): boolean {
+    const siteOf = (id: string): string => roster.siteOf(id)?.id ?? id;
+    /** A branch's connection to the hub also carries its traffic to the other branches, whose faults are not its own. */
+    function isOfOtherSite(id: string): boolean {
+      const own = roster.endsOf(id, { from: entry.time }).map(siteOf);
+      return roster.isSiteService(id) && entry.sites.some((one) => !own.includes(siteOf(one.id)));
+    }
     const ids = [subject, ...entry.services.map(({ id }) => id)];
     const isOfHost = entry.kind !== 'incident' && entry.services.length === 0;
     const ends = isOfHost ? services.flatMap((id) => roster.endsOf(id, { from: entry.time })) : [];
     return (
-      services.some((id) => ids.includes(id)) ||
+      services.some((id) => ids.includes(id) && !(filter === 'site' && isOfOtherSite(id))) ||
       entry.sites.some(({ id }) => members.includes(id) || (members.length === 0 && ends.includes(id)))
     );
   }

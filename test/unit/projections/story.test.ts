@@ -7,6 +7,7 @@ import { storyOf } from '../../../projections/verdict/merge.ts';
 import type { Roster } from '../../../projections/verdict/roster.ts';
 import type { Account } from '../../../projections/verdict/story.ts';
 import { fateLines, headlineOf } from '../../../projections/verdict/story-text.ts';
+import { timelineOf } from '../../../projections/verdict/timeline.ts';
 import { CONDITIONS } from '../../../src/health/table.ts';
 import { FURTHER_SUBJECTS, PROBLEMS } from '../../../src/vocabulary/problems.ts';
 import type { Cause, Lapse } from '../../../src/vocabulary/time/period.ts';
@@ -596,4 +597,44 @@ t.test('the record that stands for further lost peers is no outage', async (t) =
     dr: {},
   });
   t.match(incidents, { length: 1, 0: { summary: 'on hq', sites: ['hq'] } });
+});
+
+t.test("a branch's timeline has the outages of the hub, and not those of another branch", async (t) => {
+  const ends = ['shop hq', 'hq shop', 'depot hq', 'hq depot'];
+  const sites = ['hq', 'shop', 'depot'];
+  const star: Roster = {
+    members: sites.map(thing),
+    sites: sites.map((id) => ({
+      id: `site_${id}`,
+      name: id,
+      is_hub: id === 'hq',
+      gateway_ids: [id],
+      holders: [],
+    })),
+    services: ends.map((id) => {
+      const [entry = '', ...exits] = id.split(' ');
+      return { ...thing(id), is_site_service: true, plans: [{ from: null, entry, exits }] };
+    }),
+  };
+  const accounts = {
+    depot: { downtimes: [down('agent_crashed', 100, 150)] },
+    hq: {
+      downtimes: [down('agent_crashed', 500, 550)],
+      periods: [period('hq depot', 'exit_down', 107, 151)],
+    },
+    shop: { periods: [failed('shop hq', 150, 151), period('shop hq', 'exit_down', 507, 551)] },
+  };
+  const shownFor = (filter: string, members: string[], services: string[]) =>
+    timelineOf({
+      ...evidenceOf(star, Object.entries(accounts)),
+      ...{ since: time(0), until: time(900), changes: [], foci: [{ filter, members, services }] },
+    }).entries.map(({ text }) => text);
+  const [ofDepot, ofHub] = ['depot', 'hq'].map((site) => `${site} was down: agent crashed`);
+  t.strictSame(shownFor('site', ['shop'], ends.slice(0, 2)), [ofHub]);
+  t.strictSame(shownFor('site', ['hq'], ends), [ofDepot, ofHub]);
+  t.strictSame(
+    shownFor('service', [], ['shop hq']),
+    [ofDepot, ofHub],
+    'its connections to depot have failed',
+  );
 });
