@@ -13,6 +13,8 @@ export const DETECTION_SPREAD_MS = 15_000;
 export const MAX_ONSET_MS = 60_000;
 /** The hosts of a site in use notice its silence within this time, and it has then begun with the last packet. */
 export const PROMPT_MS = 5_000;
+/** A new gateway has joined and got its site within this time of its admission. */
+export const SETUP_MS = 600_000;
 
 /** The merge compares each time with many others, and parsing them would be most of its work. */
 const parsed = new Map<string, number>();

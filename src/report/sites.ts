@@ -5,15 +5,12 @@ import { hostStates } from '../../projections/history/hearing.ts';
 import { lasts, overlapOf, type Stretch, stretchOf } from '../../projections/history/stretches.ts';
 import type { Terms } from '../../projections/history/terms.ts';
 import { indexRoster } from '../../projections/verdict/roster.ts';
-import { compareTexts } from '../../projections/verdict/spans.ts';
+import { compareTexts, SETUP_MS } from '../../projections/verdict/spans.ts';
 import { percentText } from '../audit/report-opening.ts';
 import type { Opening } from '../audit/summary.ts';
 import { spreadsheetRow } from '../vocabulary/text/spreadsheet.ts';
 import { isoTime } from '../vocabulary/time/hlc.ts';
 import type { Findings } from './findings.ts';
-
-/** A gateway is a member for up to this long before it gets its site, or after it has lost that. It is no site of its own meanwhile. */
-const SETUP_MS = 600_000;
 
 export type SiteIndex = ReturnType<typeof indexSites>;
 
@@ -24,6 +21,7 @@ export function indexSites({ collected: { roster } }: Findings, { hosts, fold }:
   const gateways = [...byHost].flatMap(([peer_id, terms]) =>
     terms.flatMap((term) => {
       const { from, until } = overlapOf(term, members.get(peer_id) ?? term);
+      // A gateway is a member before it gets its site, and after it has lost that. It is no site of its own meanwhile.
       const isSetup = terms.length > 1 && term.value === null && until - from < SETUP_MS;
       return isSetup ? [] : { peer_id, site: term.value ?? peer_id, from, until };
     }),

@@ -181,10 +181,10 @@ const SitePast = Type.Object(
     }),
     available_ms: Milliseconds('A member heard it, and it could deliver to its LAN.'),
     down_ms: Milliseconds(
-      'Its agent did not run, no running member heard it, or it could not deliver to its LAN.',
+      'Its agent did not run or was starting, no running member heard it, or it could not deliver to its LAN.',
     ),
     possibly_down_ms: Milliseconds('From the last packet of an idle site until its silence was noticed.'),
-    unknown_ms: Milliseconds('No record covers this time.'),
+    unknown_ms: Milliseconds('No record covers this time, or it was still joining.'),
     outage_count: Type.Integer({ minimum: 0 }),
     outages: Type.Array(
       Type.Object({ from: Time, until: span.until, cause: Type.Enum(['unheard', 'lan']) }, strict),

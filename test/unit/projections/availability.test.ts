@@ -27,10 +27,10 @@ const downtime = (cause: string, from: number, until: number) => ({
 });
 
 /** The figures of a site that differ from zero, apart from its available time. */
-function figures(records, gateways: readonly string[], holders = []) {
+function figures(records, gateways: readonly string[], holders = [], roster = ROSTER) {
   const accounts = ROSTER.members.map(({ id }) => ({ peer_id: id, conditions: [], ...records[id] }));
   const life = { from: 0, until: 1_000_000 };
-  const statesOf = withHolders(hostStates(ROSTER, accounts), { holders });
+  const statesOf = withHolders(hostStates(roster, accounts), { holders });
   const found = availabilityOf(
     life,
     gateways.map((peer_id) => ({ peer_id, ...life })),
@@ -99,6 +99,41 @@ t.test('a site is down while its firewall passes no client', async (t) => {
     { possibly_down: 40 },
     'it has flapped',
   );
+});
+
+t.test('a site is down until its agent has applied the rules', async (t) => {
+  const restart = (cause: string, traffic: string) => ({
+    a: {
+      downtimes: [downtime('agent_stopped', 100, 102)],
+      periods: [{ ...downtime(cause, 102, 113), traffic }],
+    },
+  });
+  t.strictSame(ofAll(restart('agent_starting', 'refused')), [{}, { down: 13 }, {}]);
+  t.strictSame(figures(restart('pass_failed', 'refused'), ['a']), { down: 13 }, 'its first pass fails');
+  t.strictSame(figures(restart('pass_failed', 'unknown'), ['a']), { down: 2 }, 'earlier rules still work');
+});
+
+t.test('a slow join is no outage', async (t) => {
+  /** `a` is admitted at 100, and is the only branch. */
+  function afterJoin(connected: number, lost: (peer: string) => object) {
+    const from = at(connected);
+    const roster = {
+      sites: [{ is_hub: true }],
+      members: [ROSTER.members[0], { ...ROSTER.members[1], from: at(100) }],
+      services: [{ ...ROSTER.services[0], from, plans: [{ from, entry: 'a', exits: ['hq'] }] }],
+    };
+    const records = { hq: { conditions: [lost('a')] }, a: { conditions: [lost('hq')] } };
+    return ['hq', 'a'].map((id) => figures(records, [id], [], roster));
+  }
+  const byGossip = (from: number, until: number | null) => (peer: string) => ({
+    ...silence(peer, from, until),
+    began_by: undefined,
+  });
+  t.strictSame(afterJoin(168, byGossip(130, 170)), [{}, { unknown: 40 }], 'it names its site');
+  t.strictSame(afterJoin(100, byGossip(130, 170)), [{}, { unknown: 40 }], 'its site was declared');
+  t.strictSame(afterJoin(100, byGossip(130, null))[1], { down: 300, unknown: 570 }, 'it never arrives');
+  t.strictSame(afterJoin(100, byGossip(200, 240))[1], { down: 40 }, 'a later outage');
+  t.strictSame(afterJoin(100, (peer) => silence(peer, 130, 170))[1], { down: 40 }, 'it had carried traffic');
 });
 
 t.test('a short outage is not rounded away', async (t) => {
