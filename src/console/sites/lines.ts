@@ -67,7 +67,7 @@ export function linesOf(
 
   const pairs = [
     ...[...byId.keys()].map((id) => ['hub', hub?.id, id] as const),
-    ...[...linked, ...inUse.values().map(({ site_ids }) => site_ids)].map(
+    ...[...linked, ...[...inUse.values()].map(({ site_ids }) => site_ids)].map(
       ([a, b]) => ['direct', a, b] as const,
     ),
     ...[...byId.keys()].map((id) => ['standby', standby?.id, id] as const),
