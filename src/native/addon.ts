@@ -78,6 +78,7 @@ export interface NativeAddon {
   ): number;
   /** Sends a peer a datagram without records, which it answers (native/tunnel/table.h, Signal). */
   tunnelProbe(slot: number, peer: number, path: number, size: number, ticket: number, target: number): number;
+  tunnelKnock(slot: number, peer: number, sockaddr: Buffer): number;
   /** Gives a path a TCP link in place of UDP. The threads own `fd` if this succeeds; -1 closes the link. */
   tunnelAttach(slot: number, peer: number, path: number, fd: number, isDialer: 0 | 1): number;
   /** The counters that have changed since the last call, as `Reading` of src/engines/iptun/totals.ts in JSON. */

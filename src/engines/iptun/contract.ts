@@ -88,6 +88,8 @@ export interface TunnelPeerStats {
   readonly heardAgoMs: number | null;
   /** Of the best path, with the queue that its last probe met. Undefined before the first answer. */
   readonly rttMs?: number | undefined;
+  /** Of that path, without a passing queue: the median round trip, and the share of the latest echoes that were lost. */
+  readonly quality?: { readonly rttMs: number; readonly loss: number } | undefined;
   readonly phase: Phase;
   /** Its best path passes only small packets. */
   readonly isTooNarrow?: true;
@@ -166,9 +168,13 @@ export interface TunnelEngine {
   review(exits: ReadonlySet<string>): void;
   /** The pair has traffic of any protocol, so its tunnel is probed at the full pace. */
   noteTraffic(peerId: string): void;
+  /** Sends an echo now, so that `quality` and `phase` follow a change sooner. */
+  echo(peerId: string): void;
+  /** Sends one small sealed datagram, which opens this host's NAT. The tunnel moves to the address if the peer answers there. */
+  knock(peerId: string, address: string, port: number): void;
   /** Sets the maker of the links for paths without UDP. `switched`: `isOverLink` may have changed. */
   onLinks(links: { dial(peerId: string, path: number): void; switched(): void }): void;
-  /** The listener is called when the tunnel to a peer becomes suspect. */
+  /** Each listener is called when the tunnel to a peer becomes suspect. */
   onDoubt(listener: () => void): void;
   /** The listener gets the descriptor of each new device, and none just before that is closed. */
   onDevice(listener: (peerId: string, fd?: number) => void): void;

@@ -1,5 +1,6 @@
 import type { Link, Rtnetlink } from '../../kernel/contract.ts';
 import { type LineAtlas, type NativeAddon, READABLE, systemCall } from '../../native/addon.ts';
+import { encodeSockaddr } from '../../native/sockaddr.ts';
 import { inSlices, type Work } from '../../scheduling/slices.ts';
 import type { UsageRow } from '../contract.ts';
 import { createPeerChanges } from '../peer-changes.ts';
@@ -96,7 +97,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
   let behind = false;
   let bell = -1;
   let subscriptions: (() => void)[] = [];
-  let tellDoubt: (() => void) | undefined;
+  const doubters: (() => void)[] = [];
   let tellDevice: Parameters<TunnelEngine['onDevice']>[0] = () => {};
   let links: Parameters<TunnelEngine['onLinks']>[0] | undefined;
   /** One change of devices at a time. */
@@ -204,6 +205,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
     paths: state.paths.reports(state.peerId, clock.monotonic()),
     heardAt: state.heardAt,
     rttMs: state.paths.roundTrip,
+    quality: state.paths.quality,
     phase: state.paths.phase,
     isTooNarrow: state.paths.isTooNarrow,
     mtu: state.fit.mtu,
@@ -252,7 +254,7 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       const { phase, isOverLink } = state.paths;
       if (phase === 'suspect' && state.phase !== phase) {
         deps.doubt?.(peerId);
-        tellDoubt?.();
+        for (const listener of doubters) listener();
       }
       if (isOverLink !== state.isOverLink || (isOverLink && state.phase !== phase)) links?.switched();
       state.isOverLink = isOverLink;
@@ -455,8 +457,17 @@ export function createTunnelEngine(options: TunnelOptions, deps: TunnelDeps): Tu
       wake(peerId);
     },
 
+    echo(peerId) {
+      states.get(peerId)?.paths.greet();
+      wake(peerId);
+    },
+    knock(peerId, address, port) {
+      const state = life === 'running' ? states.get(peerId) : undefined;
+      if (state?.config) addon.tunnelKnock(slot, state.number, encodeSockaddr(address, port));
+    },
+
     onDoubt(listener) {
-      tellDoubt = listener;
+      doubters.push(listener);
     },
     onDevice(listener) {
       tellDevice = listener;

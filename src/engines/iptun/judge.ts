@@ -34,6 +34,8 @@ const RELAPSE_MS = 120_000;
 /** Echoes whose median is the delay, and over which the loss fades. */
 const DELAY_ECHOES = 15;
 const LOSS_ECHOES = 200;
+/** Echoes in `recentLoss`. */
+const RECENT_ECHOES = 24;
 /** More than the threads remember. */
 const MAX_WAITING = 128;
 
@@ -87,6 +89,8 @@ export class Judge {
   #waiting: { readonly ticket: number; readonly at: number }[] = [];
   #delays: number[] = [];
   #samples = 0;
+  /** For each recent echo, whether it was lost. */
+  #outcomes: boolean[] = [];
   #peak = { rtt: 0, at: NEVER };
   #proof = PROOF_MS;
   #provenAt = NEVER;
@@ -107,6 +111,11 @@ export class Judge {
   /** The delay, or that of the last echo if it has met a longer queue. */
   get roundTrip(): number | undefined {
     return this.delay === undefined ? undefined : Math.max(this.delay, this.#delays.at(-1) ?? 0);
+  }
+
+  /** Follows a change sooner than `loss`, which needs ten echoes a second. One lost echo says nothing, and an outage is no loss. */
+  get recentLoss(): number {
+    return Math.max(0, this.#outcomes.filter(Boolean).length - 1) / Math.max(1, this.#outcomes.length);
   }
 
   /** An echo is overdue after this time. */
@@ -173,6 +182,8 @@ export class Judge {
       this.#provenAt = now + this.#proof;
       this.#delays = [];
     } else if (this.delay !== undefined) {
+      const latest = Array.from({ length: settled }, (_, at) => at < settled - answers);
+      this.#outcomes = [...this.#outcomes, ...latest].slice(-RECENT_ECHOES);
       this.#samples = Math.min(this.#samples + settled, LOSS_ECHOES);
       const weight = 1 / Math.max(this.#samples, LOSS_ECHOES / 2);
       this.loss = this.loss * (1 - weight) ** settled + (settled > answers ? weight : 0);

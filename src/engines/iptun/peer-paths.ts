@@ -1,7 +1,7 @@
 /** The paths to one peer as the engine keeps them: their endpoints, sizes and steering. */
 import { isIP } from 'node:net';
 import type { EnginePath, PathReport, Phase } from '../contract.ts';
-import type { TunnelPeer } from './contract.ts';
+import type { TunnelPeer, TunnelPeerStats } from './contract.ts';
 import { LinkFallback, type LinkOrigin } from './link-fallback.ts';
 import { PathSize } from './path-size.ts';
 import type { SnapshotEndpoint, SnapshotPaths } from './snapshot.ts';
@@ -70,6 +70,11 @@ export class PeerPaths {
   /** Of the path of the calls, ms. */
   get roundTrip(): number | undefined {
     return this.#steering.judgeOf(this.#steering.calls)?.roundTrip;
+  }
+
+  get quality(): TunnelPeerStats['quality'] {
+    const judge = this.#steering.judgeOf(this.#steering.calls);
+    return judge?.delay === undefined ? undefined : { rttMs: judge.delay, loss: judge.recentLoss };
   }
 
   /** The calls take a TCP link in place of UDP. */

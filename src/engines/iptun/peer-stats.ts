@@ -22,6 +22,7 @@ export interface PeerFacts {
   readonly listenPort?: number | undefined;
   readonly heardAt: number | undefined;
   readonly rttMs?: number | undefined;
+  readonly quality?: TunnelPeerStats['quality'];
   readonly phase: TunnelPeerStats['phase'];
   readonly isTooNarrow?: boolean;
   readonly paths?: TunnelPeerStats['paths'];
@@ -43,6 +44,7 @@ export function statsOf(facts: PeerFacts, totals: PeerTotals | undefined, now: n
     listenPort: facts.listenPort,
     heardAgoMs: heardAt === undefined ? null : now - heardAt,
     rttMs: facts.rttMs,
+    ...(facts.quality && { quality: facts.quality }),
     phase: facts.phase,
     ...(facts.isTooNarrow && { isTooNarrow: true }),
     ...(paths && { paths }),

@@ -21,6 +21,8 @@ export interface Evidence {
   readonly line: Line;
   /** The paths that carry KCP now, if there are uplinks. */
   readonly lanes?: number;
+  /** See `TproxyPeer.isPunched`. */
+  readonly isPunched?: boolean;
   /** Without it, the transports are not compared. */
   readonly traffic?: Traffic;
 }
@@ -89,6 +91,7 @@ export function chooseTransport(seen: Evidence, last: Choice | undefined, now: n
     comparison,
   });
   if (seen.path.state !== 'up') return decide('tcp', WAITING[seen.path.state]);
+  if (seen.isPunched && seen.traffic?.tcp !== 'up') return decide('kcp', 'only UDP passes the NATs');
   const wish = usual && comparison ? wishByComparison(usual, comparison, last?.comparison) : usual;
   if (wish === undefined) return decide(current, 'the path is being measured');
   // The first figures decide at once: what stood before them was no choice.

@@ -4,6 +4,8 @@ export interface KcpStats {
    * `unreachable`: nothing answers on UDP; flows go over TCP until something does.
    */
   readonly state: 'trying' | 'up' | 'unreachable';
+  /** It is `up`, but has had no acknowledgement for two seconds. */
+  readonly isSuspect?: boolean;
   readonly roundTripMs: number;
   /** Share of datagrams that did not arrive, smoothed, of the worse direction that is known; null while neither is. */
   readonly loss: number | null;
@@ -25,4 +27,6 @@ export interface KcpStats {
   /** Segments that were sent again. */
   readonly repeated: number;
   readonly repeatedBytes: number;
+  /** The peer's UDP port as its NAT shows it here. */
+  readonly remotePort?: number;
 }

@@ -17,6 +17,8 @@ import type { ChangedPeers } from '../peer-changes.ts';
  */
 export interface TproxyService extends Treatment {
   readonly serviceId: string;
+  /** Only on a direct path: the connection whose counters, flows and resets include this service. */
+  readonly countsFor?: string;
   readonly name: string;
   /**
    * fwmark of captured connections (entry). The engine reads it from the accepted socket, which has it only with
@@ -64,6 +66,8 @@ export interface TproxyPeer {
   readonly port: number;
   /** Its API's port, which takes links while `port` cannot be reached. */
   readonly apiPort?: number;
+  /** A way for UDP was opened through the NATs. TCP may never pass, so nothing waits for it. */
+  readonly isPunched?: true;
   /** Absent while neither host has uplinks. They replace `host`. */
   readonly paths?: readonly EnginePath[];
 }

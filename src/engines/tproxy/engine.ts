@@ -136,6 +136,7 @@ export function createTproxyEngine(
     evidence: (peerId) => ({
       path: pathTo(peerId) ?? { state: 'trying', roundTripMs: 0, loss: null, lossSamples: 0 },
       ...jointLine(counters(), peerId),
+      isPunched: indexOf(config).addresses.get(peerId)?.isPunched === true,
       traffic: trafficTo(peerId, indexOf(config).entriesTo.get(peerId) ?? [], counters()),
     }),
     changed(choices) {

@@ -68,6 +68,7 @@ export function relayService(service: TproxyService, chosen?: 'tcp' | 'kcp', avo
   }));
   const ends = { serviceId, peerId, standbyPeerIds, mark, fullyTransparent, sources, masquerades };
   const treatment = {
+    countsFor: service.countsFor ?? '',
     trafficClass: CLASS_NUMBER[service.trafficClass ?? 'normal'],
     avoidsStandby: service.avoidsStandby === true,
     hasTunnel: service.spills === true,

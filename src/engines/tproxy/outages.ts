@@ -74,9 +74,14 @@ export function createOutages({ clock, engine, sessionFault }: OutagesDependenci
     return sessionFault(exit) ?? `TCP port ${at?.port} of ${at?.host} cannot be reached${silence}`;
   }
 
+  const isPunchedThrough = (peerId: string): boolean =>
+    indexOf(engine.configured()).addresses.get(peerId)?.isPunched === true &&
+    engine.counters().kcp[peerId]?.state === 'up';
+
   return {
     answers: (peerId) => peers.get(peerId)?.answersSince !== undefined,
-    isUntried: (peerId) => !peers.get(peerId)?.isOut && peers.get(peerId)?.answersSince === undefined,
+    isUntried: (peerId) =>
+      !peers.get(peerId)?.isOut && peers.get(peerId)?.answersSince === undefined && !isPunchedThrough(peerId),
     review() {
       const due = changedPeers().union(returning);
       returning.clear();

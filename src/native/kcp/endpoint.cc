@@ -411,6 +411,13 @@ void Endpoint::SayHello(Dial* dial) {
     dial->sent_at = *now_us_;
     if (dial->to) dial->error = SendOn(dial->path, *dial->to, dial->hello, sizeof dial->hello, dial->attempts > kUsualTries);
     owner_->AskForKnock(dial->path, dial->token);
+    // A NAT with random ports lets a HELLO in only at the port from which the peer's own line comes.
+    const auto is_peers = [dial](const Line& one) {
+      return one.confirmed && !one.association->dialer() && one.session == dial->session && one.number == dial->path.number;
+    };
+    for (Line* line : dial->attempts > 1 ? LinesOf(is_peers) : std::vector<Line*>{}) {
+      SendUdp(*line->socket, &line->path, dial->hello, sizeof dial->hello);
+    }
   }
   dial->timer.Set(timers_, *now_us_ + path::Kcp::HelloWait(dial->attempts), [this, dial] { SayHello(dial); });
 }

@@ -147,7 +147,7 @@ inline void Read(Fields& in, Service& to) {
   uint8_t traffic_class = 0;
   in("avoidsStandby", to.avoids_standby)("trafficClass", traffic_class).Require("trafficClass", traffic_class < line::kClasses);
   to.traffic_class = static_cast<line::Class>(traffic_class);
-  in("sources", to.sources)("masquerades", to.masquerades).Require("serviceId", IsServiceId(to.id));
+  in("sources", to.sources)("masquerades", to.masquerades)("countsFor", to.counts_for).Require("serviceId", IsServiceId(to.id));
 }
 
 inline void Read(Fields& in, PathSetting& to) {

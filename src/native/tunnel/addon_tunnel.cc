@@ -66,6 +66,15 @@ int64_t Probe(int slot, uint32_t peer, uint8_t path, uint16_t size, uint64_t tic
   return loop && loop->Probe(peer, path, size, ticket, static_cast<tunnel::Target>(target)) ? 0 : -ENOENT;
 }
 
+// tunnelKnock(slot, peer, sockaddr): 0 or -errno.
+int64_t Knock(int slot, uint32_t peer, Bytes address) {
+  UdpName name{};
+  if (address.length > sizeof name) return -EINVAL;
+  memcpy(&name, address.data, address.length);
+  const auto loop = Loops::Find(slot);
+  return loop && loop->Knock(peer, name.mapped()) ? 0 : -ENOENT;
+}
+
 // tunnelAttach(slot, peer, path, fd, isDialer): 0, and the threads own the descriptor; or -errno.
 int64_t Attach(int slot, uint32_t peer, uint8_t path, int fd, int is_dialer) {
   const auto loop = Loops::Find(slot);
@@ -109,6 +118,7 @@ void RegisterTunnel(napi_env env, napi_value exports) {
   Export<Name>(env, exports, "tunnelName");
   Export<Opener>(env, exports, "tunnelOpener");
   Export<Probe>(env, exports, "tunnelProbe");
+  Export<Knock>(env, exports, "tunnelKnock");
   Export<Attach>(env, exports, "tunnelAttach");
   Export<Read>(env, exports, "tunnelRead");
   Export<ResetBell>(env, exports, "tunnelBell");

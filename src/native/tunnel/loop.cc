@@ -159,6 +159,14 @@ bool Loop::Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket,
   return true;
 }
 
+bool Loop::Knock(uint32_t peer, const sockaddr_in6& to) {
+  const auto found = builder_.known().find(peer);
+  if (!running_ || found == builder_.known().end()) return false;
+  found->second.peer->Queue({0, kProbe, 0, 0, Ends{{to}}}, found->second.paths.size());
+  egress_[found->second.peer->home].slot.Wake();
+  return true;
+}
+
 bool Loop::Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer) {
   const auto found = builder_.known().find(peer);
   if (!running_ || found == builder_.known().end()) return false;

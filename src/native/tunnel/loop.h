@@ -171,6 +171,8 @@ class Loop {
   bool NoteRequest(uint32_t peer, const Askers::Ends& request);
   // Sends a probe (see Signal). False when the peer or the path is not known, or no fresh port can be opened.
   bool Probe(uint32_t peer, PathNumber path, uint16_t size, uint64_t ticket, Target target);
+  // Sends the smallest probe to an address at which the peer may be. Path 0 follows the answer. False when the peer is not known.
+  bool Knock(uint32_t peer, const sockaddr_in6& to);
   // Gives a path a link, of which it owns `fd`; -1 closes its link. False when the peer or the path is not known.
   bool Attach(uint32_t peer, PathNumber path, int fd, bool is_dialer);
   // The counters that have changed since the last call, as JSON.

@@ -108,6 +108,8 @@ export function createTunnel(
     },
     noteTraffic() {},
     onDoubt() {},
+    echo() {},
+    knock() {},
     onDevice() {},
     onLinks(links) {
       switched = links.switched;

@@ -57,7 +57,7 @@ bool Capacity::AdmitFlow(const ServiceState& service, Side side) {
     }
   }
   service.counters->refused += 1;
-  events_.Emit("full", {{"limit", limit}, {"service", service.config->id}});
+  events_.Emit("full", {{"limit", limit}, {"service", service.config->account()}});
   return false;
 }
 

@@ -35,6 +35,8 @@ struct Masquerade {
 
 struct Service {
   std::string id, peer;
+  // Only on a direct path: the connection whose counters and reports include this service.
+  std::string counts_for;
   uint32_t mark = 0;
   bool transparent = false;
   // Carried over KCP while the peer can be reached so.
@@ -61,6 +63,7 @@ struct Service {
   // Entry only.
   std::vector<Masquerade> masquerades;
 
+  const std::string& account() const { return counts_for.empty() ? id : counts_for; }
   bool HasExit(const std::string& one) const { return one == peer || std::count(standby.begin(), standby.end(), one) > 0; }
   // The client's address as the exit sees it. A client of another site keeps its own.
   Address ShownSource(const Open& open) const {

@@ -99,6 +99,7 @@ Value KcpStats(const LineCounters& of, path::Phase phase) {
   return {{"state", phase == path::Phase::kProbing ? "trying"
                     : phase == path::Phase::kDown  ? "unreachable"
                                                    : "up"},
+          {"isSuspect", phase == path::Phase::kSuspect},
           {"roundTripMs", Duration{of.rtt_us}},
           // What this host misses itself is known before the peer has reported on enough.
           {"loss", of.loss_ppm == 0 && of.samples == 0 ? Value(nullptr) : static_cast<double>(of.loss_ppm) / 1e6},
@@ -113,7 +114,8 @@ Value KcpStats(const LineCounters& of, path::Phase phase) {
           {"missing", of.missing},
           {"recovered", of.recovered},
           {"repeated", of.repeated},
-          {"repeatedBytes", of.repeated_bytes}};
+          {"repeatedBytes", of.repeated_bytes},
+          {"remotePort", of.remote_port}};
 }
 
 template <typename Value>

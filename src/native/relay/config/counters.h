@@ -109,7 +109,7 @@ struct PathCounters {
 // One peer over KCP; see src/engines/kcp/stats.ts.
 struct LineCounters {
   std::atomic<uint64_t> rtt_us{0}, loss_ppm{0}, samples{0}, streams{0}, bandwidth{0}, parity{0}, sent{0},
-      sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0};
+      sent_bytes{0}, received{0}, received_bytes{0}, missing{0}, recovered{0}, repeated{0}, repeated_bytes{0}, remote_port{0};
 };
 
 // The memory of replays, and how often a flow has dropped data that it might need.

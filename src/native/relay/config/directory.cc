@@ -63,7 +63,7 @@ ServiceTable NextServices(ServiceTable before, std::vector<Service> services, Si
       state = std::move(kept.mapped());
     } else {
       counters->ForgetService(service.id, name);
-      state.counters = counters->Service(service.id, name);
+      state.counters = counters->Service(service.account(), name);
     }
     if (state.config == nullptr || state.config->bits_per_second != service.bits_per_second) {
       // A change of the rate grants no new burst.

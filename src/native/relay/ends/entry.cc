@@ -66,7 +66,7 @@ bool Entry::IsCrowded(const ServiceState& service) {
 void Entry::TellCrowded(const ServiceState& service) {
   if (thread_.now() - service.counters->told_crowded < kCrowdedUs) return;
   service.counters->told_crowded = thread_.now();
-  thread_.Emit("crowded", {{"service", service.config->id}});
+  thread_.Emit("crowded", {{"service", service.config->account()}});
 }
 
 void Entry::Accept(int fd, const sockaddr_storage& from, uint16_t listen_port) {
@@ -161,7 +161,7 @@ void Entry::NoteClient(const ServiceState& service, const Address& source) {
   if (own_host_.Has(source)) {
     own_source_ = KeyOf(source);
   } else if (!service.counters->has_client.exchange(true)) {
-    thread_.Emit("client", {{"service", service.config->id}, {"address", AddressText(source)}});
+    thread_.Emit("client", {{"service", service.config->account()}, {"address", AddressText(source)}});
   }
 }
 

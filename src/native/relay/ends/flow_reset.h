@@ -13,7 +13,7 @@ inline void ResetChosen(Thread& thread, Flows& flows, const ResetFlows& order) {
   size_t count = 0;
   for (Flow* flow : flows.Snapshot()) {
     const Open& open = flow->open;
-    if (flow->dead || open.service != order.service || open.IsLineTest()) continue;
+    if (flow->dead || flow->service->config->account() != order.service || open.IsLineTest()) continue;
     if (!order.chosen.empty() && !AnyAllows(order.chosen, open)) continue;
     if (thread.now() - flow->begun_at < Micros(order.spared_ms) && AnyAllows(order.allowed, open)) continue;
     if (flow->fd >= 0) count += 1;

@@ -38,7 +38,7 @@ Json PathUnder(const Link& link) {
 Json DescribeFlow(const Flow& flow, bool resumable, int64_t now_us) {
   const bool closing = flow.sent != Ended::kNo || flow.received != Ended::kNo;
   const bool connecting = !flow.connected() && flow.sent != Ended::kReset;
-  return {{"serviceId", flow.service->config->id},
+  return {{"serviceId", flow.service->config->account()},
           {"side", flow.side == Side::kEntry ? "entry" : "exit"},
           {"client", {{"address", AddressText(flow.open.source)}, {"port", flow.open.source_port}}},
           {"destination", {{"address", AddressText(flow.open.destination)}, {"port", flow.open.destination_port}}},
@@ -64,7 +64,8 @@ uint64_t BytesOf(const Flow* flow) { return flow->bytes_in + flow->bytes_out; }
 std::vector<Events::Listed> ListFlows(const Flows& all, const std::string& service, int64_t now_us) {
   std::vector<const Flow*> flows;
   for (const Flow* flow : all.all()) {
-    if (service.empty() || flow->service->config->id == service) flows.push_back(flow);
+    const Service& own = *flow->service->config;
+    if (service.empty() || own.id == service || own.counts_for == service) flows.push_back(flow);
   }
   const auto end = flows.begin() + static_cast<long>(std::min(flows.size(), Events::kMostListed));
   std::nth_element(flows.begin(), end, flows.end(), [](const Flow* one, const Flow* other) { return BytesOf(one) > BytesOf(other); });

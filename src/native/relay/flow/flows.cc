@@ -110,11 +110,11 @@ void Flows::NoteOpened(Flow* flow) {
   counters.unanswered = 0;
   const uint32_t hash = HashOfDestination(flow->open);
   PlaceOf(counters, hash).store(hash, std::memory_order_relaxed);
-  if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found", {{"service", flow->service->config->id}});
+  if (counters.lost != 0 && counters.lost.exchange(0) != 0) thread_.Emit("found", {{"service", flow->service->config->account()}});
 }
 
 void Flows::NoteFailed(const ServiceState& service, const Open& open, int error, int64_t waited_us) {
-  const std::string& id = service.config->id;
+  const std::string& id = service.config->account();
   ServiceCounters& counters = *service.counters;
   if (error == ECONNREFUSED) {
     counters.unanswered = 0;
@@ -142,7 +142,7 @@ void Flows::NoteBroken(Flow* flow, const char* reason) {
   ServiceCounters& counters = *flow->service->counters;
   counters.broken += 1;
   if (int64_t told = counters.told_broken; thread_.now() - told >= kTellBrokenUs && counters.told_broken.compare_exchange_strong(told, thread_.now())) {
-    thread_.Emit("broken", {{"service", flow->service->config->id}, {"flow", EndsOf(flow->open)}, {"reason", reason}});
+    thread_.Emit("broken", {{"service", flow->service->config->account()}, {"flow", EndsOf(flow->open)}, {"reason", reason}});
   }
 }
 

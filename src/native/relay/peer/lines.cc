@@ -256,7 +256,7 @@ void Lines::Review() {
     if (!IsHome(peer.get())) continue;
     for (const Path* path : peer->configured_paths) {
       if (const kcp::Line* line = endpoint_->UpTo(path->id)) {
-        Count(path, *line->association);
+        Count(path, *line);
         Judge(path->kcp, *line);
       }
       // TCP has probably failed there too, and its own PINGs at rest would find out late.
@@ -318,7 +318,8 @@ void Lines::CountPaths() {
   }
 }
 
-void Lines::Count(const Path* path, const kcp::Association& association) {
+void Lines::Count(const Path* path, const kcp::Line& line) {
+  const kcp::Association& association = *line.association;
   const std::optional<double> loss_there = association.allowance().own_loss;
   const kcp::Totals& totals = association.totals();
   LineCounters& counters = *thread_.counters().Line(path::NameOf(path->id.peer, path->id.number));
@@ -339,6 +340,7 @@ void Lines::Count(const Path* path, const kcp::Association& association) {
   counters.recovered = totals.recovered;
   counters.repeated = totals.repeated;
   counters.repeated_bytes = totals.repeated_bytes;
+  counters.remote_port = ntohs(line.path.remote.sin6_port);
 }
 
 }  // namespace arctic::relay

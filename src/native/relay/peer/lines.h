@@ -67,7 +67,7 @@ class Lines : private kcp::Owner {
   void Watch(int fd, bool watched);
   void Judge(path::Transport* state, const kcp::Line& line);
   void Pause(DatagramSocket* socket, int64_t us);
-  void Count(const Path* path, const kcp::Association& association);
+  void Count(const Path* path, const kcp::Line& line);
   void CountPaths();
 
   Thread& thread_;
