@@ -5,6 +5,7 @@ import type { PeerId } from '../vocabulary/brand.ts';
 import type { InventoryItem } from '../vocabulary/inventory.ts';
 import type { DataEndpoint, DataPort } from '../vocabulary/net/data-ports.ts';
 import type { PeerReason, PeerReasonCode } from '../vocabulary/reasons/peer.ts';
+import type { Offer, Request, Seen } from './messages.ts';
 
 /** The author of an operator's request, and the reason that it gives. */
 interface Author {
@@ -237,4 +238,16 @@ export interface PeerResponse {
   readonly body: Uint8Array;
   /** The sender is a member, or has returned events that this host lacked. */
   readonly isProven?: boolean;
+}
+
+export type { Offer, Seen };
+export type Introduction = Omit<Extract<Request, { kind: 'introduced' }>, 'kind'>;
+
+/** The direct paths, as gossip needs them. */
+export interface Meetings {
+  /** At a hub. Undefined while the tunnel has not heard that branch over UDP. */
+  seen(peer: PeerId): Seen | undefined;
+  introduced(introduction: Introduction, hub: PeerId): void;
+  /** A direct path needs the session with this peer. */
+  holds(peer: PeerId): boolean;
 }

@@ -17,7 +17,7 @@ import type { InventoryItem } from '../vocabulary/inventory.ts';
 import type { DataPort } from '../vocabulary/net/data-ports.ts';
 import { createAdmission } from './admission.ts';
 import { allowanceOf } from './allowance.ts';
-import type { Gossip, OwnReport, Way } from './contract.ts';
+import type { Gossip, Meetings, OwnReport, Way } from './contract.ts';
 import { createHeldConnections, type Dial, type HeldDeps } from './held/connections.ts';
 import type { HeldConnections } from './held/contract.ts';
 import { inventoryDigest, newItems } from './inventory.ts';
@@ -111,6 +111,10 @@ export interface GossipService extends Gossip {
   /** Call at least once a heartbeat while services have traffic with the peer: it then gets every heartbeat. */
   wake(peer: PeerId): void;
   heardInTunnel: Machine['heardInTunnel'];
+  serveMeetings(meetings: Meetings): void;
+  /** See `Introductions`. */
+  offer: Machine['introductions']['offer'];
+  shakeHands: Machine['introductions']['shakeHands'];
   /** Why `config` events must not be appended here now; undefined while they may. */
   holdReason(): string | undefined;
   /** Throws UNAVAILABLE with that reason. To be asked before every write. */
@@ -152,6 +156,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
   const pathListeners = new Set<() => void>();
   let isStopped = false;
   let ownReport: OwnReport | undefined;
+  let meetings: Meetings | undefined;
   let missedSites: MachineDeps['missedSites'];
   const machine: Machine = createMachine(
     {
@@ -199,6 +204,7 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       ...(deps.uplinkHosts && { uplinkHosts: deps.uplinkHosts }),
       ...(deps.standbys && { standbys: deps.standbys }),
       ownReport: () => ownReport,
+      meetings: () => meetings,
       missedSites: (asker) => missedSites?.(asker),
       ...(deps.routedNetworks && { routedNetworks: deps.routedNetworks }),
       ...(deps.copies && { copies: deps.copies }),
@@ -280,6 +286,11 @@ export function createGossip(options: GossipOptions, deps: GossipDeps): GossipSe
       await within(REPORT_LIMIT, (done) => machine.hostReports.refresh(peers, maxAgeMs, done));
       return new Map(peers.map((peer) => [peer, machine.hostReports.held(peer)]));
     },
+    serveMeetings(given) {
+      meetings = given;
+    },
+    offer: (...given) => writes.whenFree(() => machine.introductions.offer(...given)),
+    shakeHands: (...given) => writes.whenFree(() => machine.introductions.shakeHands(...given)),
     serveMissedSites(source) {
       missedSites = source;
     },

@@ -214,6 +214,29 @@ const Routed = Type.Object({
   gateway: Type.Union([Type.String({ maxLength: 45 }), Type.Null()]),
 });
 
+const Port = Type.Integer({ minimum: 1, maximum: 65_535 });
+const Ip = Type.String({ pattern: '^[0-9a-f.:]{2,45}$' });
+/** What a branch tells another one about itself, to find a direct path (src/direct). */
+const Offer = Type.Object({
+  /** Those of its uplink. */
+  addresses: Type.Array(Ip, { maxItems: 2 }),
+  tunnel_port: Port,
+  relay_port: Port,
+  is_answer: Type.Boolean(),
+  /** A key of `WAY_REASONS`. The sender takes no part. */
+  refusal: Type.Optional(Type.String({ maxLength: 40 })),
+});
+export type Offer = Static<typeof Offer>;
+/** A branch as the hub sees it: behind its NAT, and over a line of this quality. */
+const Seen = Type.Object({
+  ip: Ip,
+  tunnel_port: Port,
+  relay_port: Type.Optional(Port),
+  rtt_ms: Type.Number({ minimum: 0, maximum: 1e6 }),
+  loss: Type.Number({ minimum: 0, maximum: 1 }),
+});
+export type Seen = Static<typeof Seen>;
+
 export const Request = Type.Union([
   /** `recent`: digests the sender had a moment ago, so that a receiver who is only that far behind need not list what it holds. */
   Type.Object({
@@ -270,6 +293,16 @@ export const Request = Type.Union([
     kind: Type.Literal('status'),
     of: Type.Optional(PeerIdField),
     known: Type.Optional(ReportVersion),
+  }),
+  /** To a hub, which passes the offer on to that branch as `introduced`. There, `peer` is its author (machine/introductions.ts). */
+  Type.Object({ kind: Type.Literal('introduce'), peer: PeerIdField, offer: Offer }),
+  Type.Object({
+    kind: Type.Literal('introduced'),
+    peer: PeerIdField,
+    offer: Offer,
+    seen: Type.Optional(Seen),
+    /** The receiver's own address, as the hub sees it. */
+    own_ip: Type.Optional(Ip),
   }),
   /** These two travel in a CONNECT request (held/connections.ts). */
   Type.Object({ kind: Type.Literal('park'), generation: Type.String({ pattern: '^[0-9a-f]{16}$' }) }),

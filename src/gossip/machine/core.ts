@@ -14,7 +14,7 @@ import type { PeerId } from '../../vocabulary/brand.ts';
 import type { Clock, Random } from '../../vocabulary/clock.ts';
 import { ArcticError } from '../../vocabulary/errors.ts';
 import type { InventoryItem } from '../../vocabulary/inventory.ts';
-import type { OwnReport } from '../contract.ts';
+import type { Meetings, OwnReport } from '../contract.ts';
 import type { TransportFault } from '../failures.ts';
 import type { HeldSockets } from '../held/contract.ts';
 import type { Sessions } from '../sessions.ts';
@@ -63,6 +63,7 @@ export interface MachineDeps {
   /** The sites that this gateway cannot reach. Undefined unless the asker is its partner. */
   readonly missedSites?: (asker: PeerId) => readonly string[] | undefined;
   readonly ownReport?: () => OwnReport | undefined;
+  readonly meetings?: () => Meetings | undefined;
   /** Heartbeats carry the results of standby probes in both directions. */
   readonly standbys?: {
     resultsFor(peer: PeerId): readonly StandbyResult[];

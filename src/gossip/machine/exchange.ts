@@ -22,7 +22,7 @@ import type { Hearsay } from './hearsay.ts';
 import { type Applied, type History, tipsOf } from './history.ts';
 import type { HostReports } from './host-reports.ts';
 import type { Intake } from './intake.ts';
-import { type Link, partners, sample } from './links.ts';
+import { isOnlyMet, type Link, partners, sample } from './links.ts';
 import type { Pairing } from './pairing.ts';
 import type { Reports } from './reports.ts';
 import type { Rest } from './rest.ts';
@@ -288,7 +288,7 @@ export function createExchange(deps: ExchangeDeps): Exchange {
   };
 
   const push = (link: Link): void => {
-    if (!dirty.has(link) || pushing.has(link) || link.state === 'unreachable') return;
+    if (!dirty.has(link) || pushing.has(link) || link.state === 'unreachable' || isOnlyMet(link)) return;
     const wants = pushes(link);
     if (wants.length === 0) return;
     const lacking = wants.reduce((sum, [origin, after]) => sum + history.held(origin) - after, 0);
@@ -339,7 +339,10 @@ export function createExchange(deps: ExchangeDeps): Exchange {
         const held = history.held(origin);
         const lacking = [...links.values()].filter(
           (link) =>
-            link.peer !== origin && link.state !== 'unreachable' && (link.known.get(origin)?.seq ?? 0) < held,
+            link.peer !== origin &&
+            link.state !== 'unreachable' &&
+            !isOnlyMet(link) &&
+            (link.known.get(origin)?.seq ?? 0) < held,
         );
         for (const link of sample(lacking, RELAY_FAN_OUT, () => random.fraction())) mention(link, origin);
         if (rounds > 1 && lacking.length > 0) rumours.set(origin, { rounds: rounds - 1 });

@@ -69,6 +69,8 @@ export interface Link {
   certificate: string | undefined;
   /** Monotonic time since which the pair needs no session (pairing.ts). This host then only answers, and soon drops the link. */
   idleSince: number | undefined;
+  /** A hub has introduced the two for a direct path (introductions.ts). */
+  isMet?: boolean;
   /** A handshake of ours is under way. */
   shaking: boolean;
   /** A handshake is due although the session is still good. */
@@ -181,6 +183,9 @@ export function endpointsOf(view: PeerView | undefined, { lastEndpoint: lastGood
 
 /** TLS hides the handshake's first messages from observers. An agent of 1.11 may lack it, and gossip seals the rest itself. */
 export const addressEndpoints = (address: string): string[] => [`https://${address}`, `http://${address}`];
+
+/** Its session only gives keys to a direct path. Neither end may be able to dial the other, so it carries no gossip. */
+export const isOnlyMet = ({ isMet, idleSince }: Link): boolean => isMet === true && idleSince !== undefined;
 
 export const isPresent = ({ state }: Link): boolean => state === 'active' || state === 'suspect';
 

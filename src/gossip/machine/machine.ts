@@ -37,9 +37,10 @@ import { createHistory } from './history.ts';
 import { createHolding } from './holding.ts';
 import { createHostReports, type HostReports } from './host-reports.ts';
 import { createIntake } from './intake.ts';
+import { createIntroductions, type Introductions } from './introductions.ts';
 import { join } from './join.ts';
 import { createJoinHold, type JoinHold } from './join-hold.ts';
-import { isPresent, type Link, mayWitness } from './links.ts';
+import { isOnlyMet, isPresent, type Link, mayWitness } from './links.ts';
 import { createLocalWitnessing } from './local-witness.ts';
 import { createMembership } from './membership.ts';
 import { createOpenRewinds } from './open-rewinds.ts';
@@ -82,6 +83,7 @@ export interface Machine {
   readonly clones: Clones;
   readonly hostReports: Pick<HostReports, 'announce' | 'refresh' | 'held'>;
   readonly ways: Pick<Ways, 'held' | 'dialed'>;
+  readonly introductions: Pick<Introductions, 'offer' | 'shakeHands'>;
   findWay(peer: PeerId, done: (way: Way) => void): void;
   start(): void;
   /** Ends the sessions, and with them all links of the engines, unless `keepsSessions`. */
@@ -391,7 +393,9 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
   const sightings = createSightings({ machine: deps, sessions, channel, links, call }, { heartbeat });
   const delivery = createDelivery();
   const routed = createRoutedNetworks(deps, call);
+  const introductions = createIntroductions({ machine: deps, channel, links, membership, ways, call });
   const reception = createReception({
+    introductions,
     routed,
     joinHold,
     recall: createRecall(
@@ -498,6 +502,8 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     cancelTick = clock.after(pause, tick);
   };
 
+  const gossiping = (): readonly Link[] => [...links.values()].filter((link) => !isOnlyMet(link));
+
   /** Runs one flow with each link; `done` once all have ended. */
   const forEach = (
     all: readonly Link[],
@@ -527,6 +533,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
     apiPort: reach.apiPort,
     sourceOf: sightings.sourceOf,
     ways,
+    introductions,
     findWay(peer, done) {
       if (running && isReported(peer)) {
         const { through, reason, reason_code: code } = reports.about(peer);
@@ -620,7 +627,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
         done();
       });
       const unfollow = onStop(ended);
-      forEach([...links.values()], membership.contact, ended);
+      forEach(gossiping(), membership.contact, ended);
     },
     witness(done) {
       if (running && !leaving) localWitnessing.refresh(done);
@@ -652,7 +659,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       const link = links.get(peer);
       if (isReported(peer)) {
         const reported = reports.about(peer);
-        const isVisited = reported.state !== 'active' && link?.state === 'active';
+        const isVisited = reported.state !== 'active' && link?.state === 'active' && !isOnlyMet(link);
         if (!isVisited)
           return { ...NEVER_SEEN, ...reported, unrelated: true, dialed_at: reach.endpointOf(peer) };
       }
@@ -702,7 +709,7 @@ export function createMachine(options: MachineOptions, given: MachineDeps): Mach
       // From here on silence: one more word would make us look alive again.
       leaving = true;
       holding.stop();
-      const present = [...links.values()].filter(isPresent);
+      const present = gossiping().filter(isPresent);
       forEach(present, (link, ended) => call(link, { kind: 'bye' }, ended), done);
     },
     holdReason: appendReason,

@@ -336,7 +336,8 @@ export function createMembership(
     }
     link.idleSince ??= now;
     const isOver = now - Math.max(link.idleSince, link.heardAt ?? 0) > visitLifetime(heartbeat);
-    if (isOver && !link.shaking && !link.pinging) drop(link.peer, 'renewed');
+    const isUsed = link.shaking || link.pinging || machine.meetings?.()?.holds(link.peer);
+    if (isOver && !isUsed) drop(link.peer, 'renewed');
     return true;
   };
 

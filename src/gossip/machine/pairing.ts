@@ -6,7 +6,7 @@
 import { memoLast } from '../../../projections/desired/memo.ts';
 import { namedExits } from '../../../projections/desired/relevant.ts';
 import type { PeerView, ServiceView, Views } from '../../../projections/views.ts';
-import type { PeerId } from '../../vocabulary/brand.ts';
+import type { PeerId, SiteId } from '../../vocabulary/brand.ts';
 import { isPartner } from './links.ts';
 
 export interface Pairing {
@@ -17,12 +17,23 @@ export interface Pairing {
   needsSession(one: PeerId, other: PeerId): boolean;
   /** The members with which a peer needs a session. */
   partnersOf(peer: PeerId): readonly PeerId[];
+  /** A link does not count, because its traffic can take the hub. */
   shareService(one: PeerId, other: PeerId): boolean;
 }
 
 const idOf = ({ id }: PeerView): PeerId => id;
 
-function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[]): Pairing {
+function endsAmong(services: readonly ServiceView[]): ReadonlyMap<PeerId, ReadonlySet<PeerId>> {
+  const endsOf = new Map<PeerId, Set<PeerId>>();
+  for (const service of services)
+    for (const exit of namedExits(service)) {
+      endsOf.getOrInsert(service.source_peer_id, new Set()).add(exit);
+      endsOf.getOrInsert(exit, new Set()).add(service.source_peer_id);
+    }
+  return endsOf;
+}
+
+function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[], hub?: SiteId): Pairing {
   const members = peers.filter(isPartner);
   const hasReporter = members.some((one) => one.role === undefined);
   const sparse = new Map(
@@ -33,18 +44,15 @@ function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[])
     members.filter(({ site_id }) => site_id !== undefined),
     ({ site_id }) => site_id,
   );
-  const endsOf = new Map<PeerId, Set<PeerId>>();
-  const addEnd = (peer: PeerId, end: PeerId) => endsOf.set(peer, (endsOf.get(peer) ?? new Set()).add(end));
-  for (const service of services)
-    for (const exit of namedExits(service)) {
-      addEnd(service.source_peer_id, exit);
-      addEnd(exit, service.source_peer_id);
-    }
-  const shareService: Pairing['shareService'] = (one, other) => endsOf.get(one)?.has(other) === true;
+  const endsOf = endsAmong(services);
+  const withoutLinks = endsAmong(
+    services.filter(({ connects }) => !connects || connects.site_id === hub || connects.to_site_id === hub),
+  );
+  const shareService: Pairing['shareService'] = (one, other) => withoutLinks.get(one)?.has(other) === true;
   const needsSession: Pairing['needsSession'] = (one, other) => {
     const [a, b] = [sparse.get(one), sparse.get(other)];
     if (a === undefined || b === undefined) return true;
-    return (a.site_id != null && a.site_id === b.site_id) || shareService(one, other);
+    return (a.site_id != null && a.site_id === b.site_id) || endsOf.get(one)?.has(other) === true;
   };
   return {
     members,
@@ -62,7 +70,7 @@ function pairingOf(peers: readonly PeerView[], services: readonly ServiceView[])
 }
 
 /** The result gives the same object until a peer or a service changes. */
-export function followPairing(views: Pick<Views, 'peers' | 'services'>): () => Pairing {
+export function followPairing(views: Pick<Views, 'peers' | 'services' | 'sites'>): () => Pairing {
   const memo = memoLast(pairingOf);
-  return () => memo(views.peers.list(), views.services.list());
+  return () => memo(views.peers.list(), views.services.list(), views.sites().layout?.hub_id);
 }

@@ -24,6 +24,7 @@ import type { Exchange } from './exchange.ts';
 import { answerHello, localCredentials, localParty, sealCredentials, verifyConfirm } from './handshake.ts';
 import type { HostReports } from './host-reports.ts';
 import { createInboundJoin, type InboundJoinDeps } from './inbound-join.ts';
+import type { Introductions } from './introductions.ts';
 import type { Link } from './links.ts';
 import type { LocalWitnessing } from './local-witness.ts';
 import type { Membership } from './membership.ts';
@@ -43,6 +44,7 @@ export interface ReceptionDeps extends InboundJoinDeps {
   readonly localWitnessing: LocalWitnessing;
   readonly copying: Copying;
   readonly hostReports: HostReports;
+  readonly introductions: Introductions;
   readonly reach: Reach;
   readonly recall: Recall;
   readonly routed: RoutedNetworks;
@@ -195,6 +197,10 @@ export function createReception(deps: ReceptionDeps): Reception {
       }
       case 'sighted':
         deps.sightings.receive(link, request);
+        return { kind: 'ok' };
+      case 'introduce':
+      case 'introduced':
+        deps.introductions.receive(link, request);
         return { kind: 'ok' };
       case 'bye':
         membership.stopped(link);
