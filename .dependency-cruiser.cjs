@@ -36,6 +36,7 @@ const ROOMS = {
   'src/native': ['src/installation.ts'],
   'src/identity': ['events'],
   'src/desired-state': ['events', 'projections', 'src/commands', 'src/engines'],
+  'src/direct': ['events', 'projections', 'src/desired-state'],
   'src/outcomes': ['events', 'projections', 'src/engines', 'src/kernel', 'src/native', 'src/rules'],
   'src/paths': ['events', 'src/engines'],
   'src/measurements': ['events', 'src/kernel', 'src/rules'],

@@ -4,7 +4,7 @@ import type { StoredEvent } from '../events/envelope.ts';
 import type { Log } from '../events/log/contract.ts';
 import { outlineOf } from '../events/log/outline.ts';
 import { atOnce, calling, nextSlice, type Work } from '../src/scheduling/slices.ts';
-import type { PeerId, Position, ServiceId } from '../src/vocabulary/brand.ts';
+import type { PeerId, Position, RouteKey, ServiceId } from '../src/vocabulary/brand.ts';
 import type { Clock } from '../src/vocabulary/clock.ts';
 import { accessPolicy, dependsOnRoutes } from './access/policy.ts';
 import type { DesiredName, DesiredServices, HostRoutes } from './desired/contract.ts';
@@ -20,6 +20,7 @@ import { contestedFields, explainConflict, type FieldOutcome } from './history/e
 import { type EventSource, type Moment, pagesAfter } from './history/past.ts';
 import { foldAll, type ProjectionName, type Replayed, replay, settled } from './history/replay.ts';
 import { exceptsSites } from './sites/matches.ts';
+import { type HeldPath, withDirectPaths } from './sites/with-direct-paths.ts';
 import { loadSnapshot, storeSnapshot, storeSnapshotInTurns } from './snapshots/snapshot.ts';
 import { createWaypoints, type WaypointLog, type Waypoints } from './snapshots/waypoints.ts';
 import type { Views } from './views.ts';
@@ -67,6 +68,9 @@ export interface Projections {
   /** Stops following and leaves a snapshot for the next start. */
   stop(): void;
   readonly views: Views;
+  /** The views with this host's direct paths, from which its desired state follows. */
+  readonly hostViews: Views;
+  setDirectPaths(paths: readonly HeldPath[]): void;
   readonly localPeer: PeerId;
   readonly caughtUp: boolean;
   /** Position of the last event folded. */
@@ -107,6 +111,7 @@ export function createProjections(options: ProjectionsOptions, deps: Projections
 class Runner implements Projections {
   readonly bus = new EventEmitter<{ changed: [name: ProjectionName] }>();
   readonly views: Views;
+  readonly hostViews: Views;
   readonly history: Waypoints;
   readonly #local: PeerId;
   readonly #every: number;
@@ -130,6 +135,7 @@ class Runner implements Projections {
   /** Services this host is an end of, as of the last event: a change of any other leaves its desired state alone. */
   #ours = new Set<ServiceId>();
   #membership = '';
+  #directPaths: readonly HeldPath[] = [];
 
   constructor(options: ProjectionsOptions, deps: ProjectionsDeps) {
     this.#local = options.localPeer;
@@ -177,6 +183,21 @@ class Runner implements Projections {
         },
       },
     };
+    this.hostViews = withDirectPaths(this.views, this.#local, () => this.#directPaths);
+  }
+
+  setDirectPaths(paths: readonly HeldPath[]): void {
+    if (isDeepStrictEqual(paths, this.#directPaths)) return;
+    this.#directPaths = paths;
+    this.#desired = undefined;
+    this.#routes?.servicesChanged();
+    this.#routes?.routesChanged(this.#keysOfDirectPaths());
+    for (const name of DESIRED_NAMES) this.bus.emit('changed', name);
+  }
+
+  #keysOfDirectPaths(): ReadonlySet<RouteKey> {
+    const direct = this.hostViews.services.list().filter(({ counts_for }) => counts_for);
+    return new Set(direct.flatMap(({ id }) => this.hostViews.routes.ofService(id).map(({ key }) => key)));
   }
 
   get localPeer(): PeerId {
@@ -234,7 +255,7 @@ class Runner implements Projections {
   }
 
   #derive(): DesiredServices {
-    const { numbers, ...desired } = deriveServices(this.#fold, this.#local, this.#numbers);
+    const { numbers, ...desired } = deriveServices(this.hostViews, this.#local, this.#numbers);
     if (numbers !== this.#numbers) this.#deps.numbers?.save(numbers);
     this.#numbers = numbers;
     // A reconciler looks at every tunnel's device and routes again when it gets another object.
@@ -246,7 +267,7 @@ class Runner implements Projections {
   *desiredRoutes(): Work<HostRoutes> {
     for (;;) {
       // Made at the first question, because an offline reader never asks. A rebuild may replace it between two steps.
-      this.#routes ??= new RouteIndex(this.#fold, this.#local);
+      this.#routes ??= new RouteIndex(this.hostViews, this.#local);
       const index = this.#routes;
       const routes = yield* index.catchUp();
       if (index === this.#routes) return routes;
@@ -410,7 +431,7 @@ class Runner implements Projections {
       stale.add(this.views.services.get(id)?.source_peer_id === this.#local ? 'firewall' : 'tproxy');
     }
     const guarded = !services && touched.routes.size > 0 && this.#desired?.firewall.guarded_networks;
-    if (guarded && areOutdated(guarded, this.#fold, this.#local)) {
+    if (guarded && areOutdated(guarded, this.hostViews, this.#local)) {
       stale.add('firewall');
       this.#desired = undefined;
     }

@@ -70,6 +70,8 @@ export interface ServiceView extends ServiceSettings {
   readonly id: ServiceId;
   /** Set if it is a connection between two sites, which follows from their table (sites/connections.ts). */
   readonly connects?: { readonly site_id: SiteId; readonly to_site_id: SiteId; readonly to_internet?: true };
+  /** Only of a direct path in a host's own views (sites/with-direct-paths.ts): the connection that its traffic counts for. */
+  readonly counts_for?: ServiceId;
   /** The mark that 1.11 stored on such a connection (sites/stored-connections.ts). Not part of the digest. */
   readonly site_link?: string | null;
   readonly created_at: string;

@@ -324,6 +324,8 @@ export interface DesiredTreatment {
 
 export interface DesiredTproxyService extends DesiredTreatment {
   readonly service_id: ServiceId;
+  /** See `ServiceView.counts_for`. */
+  readonly counts_for?: ServiceId;
   readonly name: string;
   readonly mark: number;
   readonly peer_id: PeerId;

@@ -34,6 +34,7 @@ export function tproxyServices(
   const granted = relevant.exits.some(keeps) ? keptSourcesAt(views, local).sources : undefined;
   const common = (service: ServiceView, peer: PeerId): DesiredTproxyService => ({
     service_id: service.id,
+    ...(service.counts_for && { counts_for: service.counts_for }),
     name: service.name,
     mark: marks.get(service.id) ?? 0,
     peer_id: peer,

@@ -68,7 +68,7 @@ const MAX_CACHED_IDS = 20_000;
 const cachedIds = new Map<string, ServiceId>();
 
 /** Every member computes the same ID, so the hash is part of the protocol. */
-function hashedId(text: string): ServiceId {
+export function hashedId(text: string): ServiceId {
   const known = cachedIds.get(text);
   if (known !== undefined) return known;
   const digits = [...hash('sha256', text, 'buffer').subarray(0, 25)].map((byte) => CROCKFORD[byte % 32]);
@@ -104,7 +104,7 @@ function idsIn(records: ConnectionInputs['records']): (connection: Connection) =
 const createdAt = (site: SiteId): number =>
   [...site.slice(5, 15)].reduce((ms, digit) => ms * 32 + CROCKFORD.indexOf(digit), 0) % 2 ** 47;
 
-function rowsOf(
+export function rowsOf(
   id: ServiceId,
   connection: Connection,
   name: string,

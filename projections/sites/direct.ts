@@ -1,5 +1,5 @@
 /** Decides between which gateways a direct path may form by itself. Pure. */
-import type { PeerId } from '../../src/vocabulary/brand.ts';
+import type { PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import type { WayReason } from '../../src/vocabulary/direct-paths.ts';
 import { memoEach } from '../desired/memo.ts';
 import type { Connections, Views } from '../views.ts';
@@ -15,6 +15,15 @@ const limitedIn = memoEach(
         .flatMap(({ from, to }) => [from, to]),
     ),
 );
+
+/** Of two gateways, the one with the shared address comes first. */
+export function gatewaysOf(
+  views: Pick<Views, 'sites' | 'peers'>,
+  site: SiteId | undefined,
+): readonly PeerId[] {
+  const isIdle = (peer: PeerId): number => Number(!views.peers.get(peer)?.is_active_gateway);
+  return (views.sites().get(site)?.gateways ?? []).toSorted((a, b) => isIdle(a) - isIdle(b));
+}
 
 /** Whether both are gateways of two connected sites, and neither site is the hub. */
 export function areBranches(views: Pick<Views, 'sites' | 'peers'>, ...gateways: readonly [PeerId, PeerId]) {

@@ -16,6 +16,7 @@ import { createConditionWatch } from './condition-watch.ts';
 import { type Core, openCore } from './core.ts';
 import { wireDecisions } from './decisions.ts';
 import type { DescriptorStore } from './descriptor-store.ts';
+import { type Direct, wireDirectPaths } from './direct-paths.ts';
 import { wireEnforcement } from './enforcement.ts';
 import { startEngines } from './engines.ts';
 import { wireFallbacks } from './fallbacks.ts';
@@ -96,8 +97,14 @@ async function assemble(
   const handover = wireHandover(core, options.store);
   const measuring = wireMeasurements(core);
   const engines = await startEngines(core, peering, handover);
-  const measurements = measuring.start(engines, () => enforcement.firewall());
-  const enforcement = wireEnforcement(core, peering, engines, handover, (exit) => paths.freshTo(exit));
+  const direct: Direct = wireDirectPaths(core, peering, engines, {
+    record: (events) => enforcement.record(events),
+    applied: () => enforcement.applied(),
+  });
+  const measurements = measuring.start(engines, () => enforcement.firewall(), direct);
+  const enforcement = wireEnforcement(core, peering, engines, handover, direct, (exit) =>
+    paths.freshTo(exit),
+  );
   const decisions = wireDecisions(core, peering, enforcement);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
@@ -108,7 +115,7 @@ async function assemble(
     detours: enforcement.failover.inForce,
     address: () => sharedAddress.current(),
   });
-  const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths, pair);
+  const api = wireApi(core, peering, engines, enforcement, decisions, measurements, paths, pair, direct);
 
   const { identity, version, damper } = core;
   const run = createRunRecord(prepareMarks(settings, identity.peerId), {
@@ -154,11 +161,13 @@ async function assemble(
   try {
     const { port } = await undo.start('API', api);
     decisions.watchLicense();
+    direct.resume();
     await enforcement.start();
     if (countExits(core) > GREETINGS) await enforcement.awaitFirstPasses();
     await peering.start(engines.engine);
     await undo.start('announcement', decisions.announcement);
     await undo.start('failover', enforcement.failover);
+    if (!settings.observeOnly) await undo.start('direct paths', direct);
     await undo.start('watch of the paths', paths);
     await undo.start('watch of the shared address', sharedAddress);
     await undo.start('watch of the pair', pair);

@@ -18,6 +18,7 @@ import { acknowledgedBytes, descriptorOf } from '../native/acknowledged-bytes.ts
 import type { Paths } from '../paths/contract.ts';
 import type { Core } from './core.ts';
 import type { Decisions } from './decisions.ts';
+import type { Direct } from './direct-paths.ts';
 import type { Enforcement } from './enforcement.ts';
 import type { Engines } from './engines.ts';
 import { createLogLevel } from './logging.ts';
@@ -52,6 +53,7 @@ export function wireApi(
   measurements: Measurements,
   paths: Paths,
   pair: Pair,
+  direct: Pick<Direct, 'ways'>,
 ) {
   const { platform, settings, logger, undo, clock, random, ids, version, registry, kernelFacts } = core;
   const { identity, log, projections, views, recovery, rootsPath, trustRoots, tls } = core;
@@ -164,6 +166,7 @@ export function wireApi(
       measurements,
       paths,
       pair: pair.current,
+      siteWays: direct.ways,
       lineTester,
       wayBack: wayBackHost(sockets.addon),
       setLogLevel: (level, ms) => logLevel.setFor(level, ms),

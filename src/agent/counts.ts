@@ -3,14 +3,16 @@
 import { memoEach } from '../../projections/desired/memo.ts';
 import type { PeerView } from '../../projections/views.ts';
 import { isMember } from '../commands/peers.ts';
-import type { PathReport } from '../engines/contract.ts';
+import type { PathReport, UsageRow } from '../engines/contract.ts';
 import type { TproxyEngine } from '../engines/tproxy/contract.ts';
+import { indexOf } from '../engines/tproxy/service-index.ts';
 import type { Bytes, Counted, Counts } from '../measurements/contract.ts';
 import { createLineCounts } from '../measurements/counts/lines.ts';
 import { addBytes, sumPayload } from '../measurements/counts/payload.ts';
 import type { PeerPlace } from '../measurements/counts/peer-places.ts';
 import { createUplinkShares } from '../measurements/counts/uplinks.ts';
 import { MARK } from '../rules/state.ts';
+import type { ServiceId } from '../vocabulary/brand.ts';
 import { splitAddress } from '../vocabulary/net/address.ts';
 import type { DataPort, DataPorts } from '../vocabulary/net/data-ports.ts';
 import { uplinksOf } from '../vocabulary/net/uplinks.ts';
@@ -64,9 +66,11 @@ export async function startCounts(
     const data = gossip.dataEndpoints(peer.id);
     const apis = apisOf(peer);
     const resolved = [...data, ...apis].flatMap(({ host }) => addresses.resolver.known(host));
+    const dialed = indexOf(engine.configured()).addresses.get(peer.id);
     const used = [
       addresses.inUse(peer.id)?.ip,
       gossip.sourceOf(peer.id),
+      dialed?.isPunched && dialed.host,
       ...(paths.get(peer.id) ?? []).map(({ remoteIp }) => remoteIp),
     ];
     const [inputs, last] = [[data, used.length, ...used, ...resolved], lastPlaces.get(peer)];
@@ -112,6 +116,12 @@ export async function startCounts(
     projections.bus.on('changed', (name) => void (name === 'peers' && lines.follow()));
   }
 
+  /** The traffic on a direct path counts for the connection to the hub. The relay sees to that itself. */
+  const forConnection = ([id, ...rest]: UsageRow): UsageRow => [
+    projections.hostViews.services.get(id as ServiceId)?.counts_for ?? id,
+    ...rest,
+  ];
+
   const changedTunnels = tunnel.followChanges();
   const share = createUplinkShares();
   const totals = new Map<string, Bytes>();
@@ -126,7 +136,7 @@ export async function startCounts(
     async take() {
       const reports = pathReports();
       paths = Map.groupBy(reports, ({ peerId }) => peerId);
-      const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage() });
+      const payload = sumPayload({ tcp: engine.takeUsage(), other: tunnel.takeUsage().map(forConnection) });
       if (payload.services.length > 0) activity.noteTraffic();
       const waits =
         !isStopped && ofPeers !== null && activity.isIdle() && clock.monotonic() - readAt < IDLE_READING_MS;

@@ -22,6 +22,7 @@ import { calling } from '../scheduling/slices.ts';
 import type { Cidr, PeerId, ServiceId } from '../vocabulary/brand.ts';
 import { createBacklog } from './backlog.ts';
 import type { Core } from './core.ts';
+import type { Direct } from './direct-paths.ts';
 import type { Engines } from './engines.ts';
 import { createForwardWatch } from './forward-watch.ts';
 import type { Handover } from './handover.ts';
@@ -48,6 +49,7 @@ export function wireEnforcement(
   { gossip, addresses, uplinks, enginePaths, location: { isClone } }: Peering,
   { engine, tunnel }: Engines,
   handover: Handover,
+  direct: Direct,
   pathsTo: FailoverDeps['pathsTo'],
 ) {
   const { settings, logger, undo, clock, random, identity, log, projections, views, kernel } = core;
@@ -74,6 +76,7 @@ export function wireEnforcement(
     }),
     tunnel,
     pathsTo,
+    whyWorse: direct.whyWorse,
     isPending: (plane): boolean => reconcilers.isBusy(plane === 'tcp' ? 'firewall' : 'iptun'),
     record,
   });
@@ -150,6 +153,7 @@ export function wireEnforcement(
     addresses,
     uplinks,
     enginePaths,
+    direct,
     engine,
     tunnel,
     record,
@@ -208,7 +212,11 @@ export function wireEnforcement(
     logger,
   });
 
+  const applied = (): Promise<unknown> =>
+    Promise.all(reconcilers.status().map(({ name }) => reconcilers.applied(name)));
+
   return {
+    applied,
     outcomes: merged([failed, counted]),
     reconcilers,
     failover,
@@ -247,9 +255,7 @@ export function wireEnforcement(
     awaitFirstPasses: (): Promise<unknown> =>
       new Promise((resolve) => {
         const cancel = clock.after(settings.observeOnly ? 0 : FIRST_PASSES_MS, () => resolve(undefined));
-        void Promise.all(reconcilers.status().map(({ name }) => reconcilers.applied(name)))
-          .then(cancel)
-          .then(resolve);
+        void applied().then(cancel).then(resolve);
       }),
     async start(): Promise<void> {
       undo.add('inner networks', inner.saved);

@@ -23,6 +23,7 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
   const { gossip, tunnel, addresses } = peering;
   const { settings, logger, undo, clock, addon, relay, kernel, registry, views } = core;
   addon.raiseFileLimit(FILE_LIMIT);
+  let tellDoubt = (): void => {};
   const engine = core.platform.createTproxyEngine(
     {
       carrierPort: settings.tproxyPort,
@@ -45,7 +46,10 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
       relay,
       atlas: core.atlas,
       keys: gossip.keys,
-      doubt: (peer) => addresses.doubt(peer as PeerId),
+      doubt(peer) {
+        addresses.doubt(peer as PeerId);
+        tellDoubt();
+      },
       ownServices: createOwnServices({ kernel, clock }),
       clock,
       logger: logger.child({ engine: 'tproxy' }),
@@ -64,5 +68,8 @@ export async function startEngines(core: Core, peering: Peering, handover: Hando
   tunnel.onDevice(engine.setTunnelDevice);
   await undo.start('tunnel', tunnel);
 
-  return { engine, tunnel, counts, pathReports };
+  function onRelayDoubt(listener: () => void): void {
+    tellDoubt = listener;
+  }
+  return { engine, tunnel, counts, pathReports, onRelayDoubt };
 }

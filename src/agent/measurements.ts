@@ -7,6 +7,7 @@ import { findRoute } from '../../projections/desired/find-route.ts';
 import { hostCidr } from '../../projections/desired/local-networks.ts';
 import { memoLast } from '../../projections/desired/memo.ts';
 import { otherBranch, tableOf } from '../../projections/sites/table.ts';
+import type { DirectPaths } from '../direct/contract.ts';
 import type { TproxyConfig, TproxyService } from '../engines/tproxy/contract.ts';
 import { createAccessCounts } from '../measurements/access/counts.ts';
 import type { Measurements, Side } from '../measurements/contract.ts';
@@ -23,7 +24,11 @@ export function wireMeasurements(core: Core) {
   undo.add('measurements', () => stop());
 
   return {
-    start({ engine, counts }: Engines, firewall: () => Promise<DesiredFirewall>): Measurements {
+    start(
+      { engine, counts }: Engines,
+      firewall: () => Promise<DesiredFirewall>,
+      direct: Pick<DirectPaths, 'noteTraffic' | 'noteCarried'>,
+    ): Measurements {
       // This run has not recorded its own start yet.
       const [[lastStart] = []] = log.pages(
         { types: ['agent.started'], stream: 'local', limit: 1 },
@@ -35,6 +40,12 @@ export function wireMeasurements(core: Core) {
         ({ entries, exits }: TproxyConfig) =>
           new Map([...entries.map(endAt('entry')), ...exits.map(endAt('exit'))]),
       );
+      /** The route of a direct path stands for that of the connection to the hub. */
+      function onConnection(route: ReturnType<typeof findRoute>) {
+        const id = route && core.projections.hostViews.services.get(route.service_id)?.counts_for;
+        const [own] = (id && views.connections().byId.get(id)?.routes) || [];
+        return route && own ? { ...route, key: own.key, service_id: own.service_id } : route;
+      }
       const keys = () => listedKeys(views);
       let searched = '';
       async function takeRunning() {
@@ -54,15 +65,22 @@ export function wireMeasurements(core: Core) {
         {
           clock,
           logger,
-          counts,
+          counts: {
+            async take() {
+              const counted = await counts.take();
+              for (const { peerId } of counted.services) direct.noteCarried(peerId);
+              return counted;
+            },
+          },
           relay: { stats: engine.counters },
           endOf: (id) => endsOf(engine.configured()).get(id),
           async routeFinder() {
             const { classes: now } = await firewall();
-            return (client, server, traffic) => findRoute(now, client, server, traffic);
+            return (client, server, traffic) => onConnection(findRoute(now, client, server, traffic));
           },
           farSiteOf: (cidr) =>
             otherBranch(views, core.identity.peerId, tableOf(views.sites()).ownerOf(cidr)?.id),
+          onFarTraffic: direct.noteTraffic,
           isLive: (key) =>
             (views.routes.get(key as RouteKey) ?? views.services.get(key as ServiceId)) !== undefined,
           access: {

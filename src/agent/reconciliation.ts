@@ -1,10 +1,13 @@
 import type { AnyNewEvent } from '../../events/envelope.ts';
 import type { Log } from '../../events/log/contract.ts';
+import type { DesiredServices } from '../../projections/desired/contract.ts';
+import { memoLast } from '../../projections/desired/memo.ts';
 import { namedExits } from '../../projections/desired/relevant.ts';
 import { sha256 } from '../../projections/digest.ts';
 import { nameOfService } from '../../projections/names.ts';
 import type { Projections } from '../../projections/runner.ts';
 import { mappingsOf } from '../../projections/sites/mappings.ts';
+import { exitsOfEntry } from '../desired-state/adjust.ts';
 import type { Desired, Observed } from '../desired-state/contract.ts';
 import type { TunnelEngine } from '../engines/iptun/contract.ts';
 import type { Masquerade, TproxyEngine } from '../engines/tproxy/contract.ts';
@@ -24,6 +27,7 @@ import type { Settings } from '../settings.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Clock, Random } from '../vocabulary/clock.ts';
 import type { DataPorts } from '../vocabulary/net/data-ports.ts';
+import type { Direct } from './direct-paths.ts';
 import type { EnginePaths } from './engine-paths.ts';
 import type { PeerAddresses } from './peer-addresses.ts';
 import type { Uplinks } from './uplinks.ts';
@@ -42,6 +46,7 @@ export interface ReconciliationDeps {
   readonly addresses: Pick<PeerAddresses, 'of' | 'onChanged'>;
   readonly uplinks: Uplinks;
   readonly enginePaths: EnginePaths;
+  readonly direct: Pick<Direct, 'relayAt' | 'onChanged'>;
   readonly masquerades: Observed<readonly Masquerade[]>;
   /** Brings them up to the desired state. */
   readonly findMasquerades: () => Promise<void> | undefined;
@@ -74,12 +79,23 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     await deps.findMasquerades();
     await desired.catchUp();
   };
-  const dataEndpointOf = (peer: PeerId) => deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at;
+  const configuredPeers = memoLast(
+    ({ entries, exits }: DesiredServices['tproxy']) =>
+      new Set([...entries, ...exits].flatMap((one) => (one.counts_for ? [] : exitsOfEntry(one)))),
+  );
+  /** A peer that only has a direct path is dialed nowhere until a knock has found it. */
+  const isConfigured = (peer: PeerId) => configuredPeers(projections.desired('tproxy')).has(peer);
+  const dataEndpointOf = (peer: PeerId) =>
+    isConfigured(peer) ? (deps.addresses.of(peer) ?? deps.gossip.observed(peer).dialed_at) : undefined;
   const endpointFor = (port: keyof DataPorts) => (peer: PeerId) => {
     const at = dataEndpointOf(peer);
     return at && { host: at.ip ?? at.host, port: at[port] };
   };
-  const pathsOf = deps.enginePaths.to;
+  const pathsOf = (peer: PeerId) => (isConfigured(peer) ? deps.enginePaths.to(peer) : undefined);
+  function punchedTo(peer: PeerId) {
+    const at = deps.direct.relayAt(peer);
+    return at && pathsOf(peer) === undefined ? ({ ...at, isPunched: true } as const) : undefined;
+  }
   const ownServices = () =>
     views.services.list().filter((one) => [one.source_peer_id, ...namedExits(one)].includes(log.origin));
   const mappings = () => mappingsOf(views.sites().get(views.peers.get(log.origin)?.site_id));
@@ -92,8 +108,9 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
     desired: () => desired.part('tproxy'),
     awaitFirewall,
     awaitTunnel: () => Promise.race([reconcilers.applied('iptun'), pause(TUNNEL_WAIT_MS)]),
-    endpointOf: endpointFor('tproxy_port'),
-    apiPortOf: (peer) => deps.gossip.apiPort(peer, dataEndpointOf(peer)?.host ?? ''),
+    endpointOf: (peer) => punchedTo(peer) ?? endpointFor('tproxy_port')(peer),
+    apiPortOf: (peer) =>
+      punchedTo(peer) ? undefined : deps.gossip.apiPort(peer, dataEndpointOf(peer)?.host ?? ''),
     pathsOf,
   });
   const reconcilers: Reconcilers = createReconcilers(
@@ -118,6 +135,7 @@ export function createReconciliation(settings: Settings, deps: ReconciliationDep
           deps.masquerades.onChanged(() => listener('peers')),
           deps.uplinks.onChanged(() => listener('peers')),
           deps.enginePaths.onChanged(() => listener('peers')),
+          deps.direct.onChanged(() => listener('peers')),
         ];
         return () => {
           for (const end of ends) end();

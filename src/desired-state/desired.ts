@@ -26,7 +26,10 @@ import { hubOf, withKept } from './hub.ts';
 import { type Protected, protectionOf } from './protected-networks.ts';
 
 export interface DesiredDeps {
-  readonly projections: Pick<Projections, 'desired' | 'desiredRoutes' | 'localPeer' | 'views' | 'bus'>;
+  readonly projections: Pick<
+    Projections,
+    'desired' | 'desiredRoutes' | 'localPeer' | 'views' | 'hostViews' | 'bus'
+  >;
   readonly detours: Observed<Detours>;
   readonly networks: Observed<readonly LocalNetwork[]>;
   readonly inner?: Observed<readonly InnerNetwork[]>;
@@ -55,7 +58,7 @@ function routesWork({ projections, networks }: DesiredDeps, covering: CoveringRo
   // Listed again only when a service of this host or a declared network changes.
   const configuredFor = memoLast((_own: DesiredServices['firewall'], _hasTable: boolean) => ({
     // A new array tells `covering` to read the declared networks again.
-    services: [...projections.views.services.list()],
+    services: [...projections.hostViews.services.list()],
     declared: declaredAt(projections.views.peers.list(), localPeer, projections.views.sites()),
   }));
   function* catchUp(): Work<Routes> {

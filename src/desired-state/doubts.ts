@@ -9,6 +9,7 @@ export interface Sight {
   readonly since: string;
   readonly tunnelPhase: (exit: PeerId) => Phase | undefined;
   readonly isUntriedByTcp: (exit: PeerId) => boolean;
+  readonly whyWorse: (exit: PeerId) => Fault | undefined;
 }
 
 /** By exit. */
@@ -30,7 +31,7 @@ export function doubtsAbout(
   relays: readonly PeerId[],
   used: ServicePaths | undefined,
   doubts: Doubts,
-  { since, tunnelPhase, isUntriedByTcp }: Sight,
+  { since, tunnelPhase, isUntriedByTcp, whyWorse }: Sight,
   isDown: (plane: Plane, exit: PeerId) => boolean,
 ) {
   function about(plane: Plane, exit: PeerId): Fault | undefined {
@@ -38,7 +39,8 @@ export function doubtsAbout(
     if (doubt && (doubt.wellFor === 0 || exit !== (used?.[plane].exit ?? exits[0]))) return doubt.fault;
     const isUntried =
       (tunnelPhase(exit) ?? 'probing') === 'probing' || (plane === 'tcp' && isUntriedByTcp(exit));
-    return isUntried ? { since, reason: 'the exit has not responded yet' } : undefined;
+    if (isUntried) return { since, reason: 'the exit has not responded yet' };
+    return relays.includes(exit) ? undefined : whyWorse(exit);
   }
   // A site's hosts reply through the gateway that holds the shared address, so its partner serves only once it is down.
   return (plane: Plane, exit: PeerId): Fault | undefined =>

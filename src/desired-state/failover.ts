@@ -23,6 +23,8 @@ export interface FailoverDeps {
   readonly outages: Outages;
   readonly tunnel: Pick<TunnelEngine, 'port' | 'review' | 'statsOf' | 'followChanges' | 'onDoubt'>;
   readonly pathsTo: (exit: PeerId) => readonly UplinkPath[];
+  /** Why the direct path to this exit is worse than the way through the hub. */
+  readonly whyWorse?: Sight['whyWorse'];
   /** The kernel does not have the newest choice for this plane yet. */
   readonly isPending: (plane: Plane) => boolean;
   /** Must not throw: a switch does not wait for the log. */
@@ -147,6 +149,8 @@ export function createFailover(
   /** Undefined while the engine does not run the service, or if this host is a clone. */
   function choose(entry: DesiredTproxyService, last: Choice | undefined, sight: Sight): Choice | undefined {
     const { service_id, relay_peer_ids: relays } = entry;
+    // A direct path that fails loses its route, so it has no outage (src/direct).
+    if (entry.counts_for) return undefined;
     const tcp = outages.faultsOf(service_id) ?? (relays && ({} as Record<string, undefined>));
     if (tcp === undefined) return undefined;
     const { since } = sight;
@@ -228,6 +232,7 @@ export function createFailover(
       since: isoTime(clock.now()),
       tunnelPhase: (exit) => tunnel.statsOf(exit)?.phase,
       isUntriedByTcp: outages.isUntried,
+      whyWorse: deps.whyWorse ?? (() => undefined),
     };
     for (const exit of due.filter((one) => relayed.has(one))) {
       const doubt = nextDoubt(exit, doubts.get(exit), sight);

@@ -36,7 +36,7 @@ export interface TproxyDeps {
   /** The same for the tunnel. */
   readonly awaitTunnel?: () => Promise<void>;
   /** Where a peer's carriers listen; undefined while its address is not known. */
-  readonly endpointOf: (peer: PeerId) => { readonly host: string; readonly port: number } | undefined;
+  readonly endpointOf: (peer: PeerId) => Pick<TproxyPeer, 'host' | 'port' | 'isPunched'> | undefined;
   readonly apiPortOf?: (peer: PeerId) => number | undefined;
   readonly pathsOf?: (peer: PeerId) => readonly EnginePath[] | undefined;
 }
@@ -122,7 +122,7 @@ export function createTproxyReconciler(deps: TproxyDeps): Reconciler<
           ),
         ],
         problems: [...desired.entries, ...desired.exits]
-          .filter((service) => !known.has(service.peer_id))
+          .filter((service) => !known.has(service.peer_id) && service.counts_for === undefined)
           .map((service) => ({
             service_id: service.service_id,
             reason: `the address of ${service.peer_id} is not known`,
@@ -186,6 +186,7 @@ function changesTrials(before: TproxyConfig, after: TproxyConfig): boolean {
 /** Megabits are 10^6 bits, as for every link speed. */
 const toService = (service: DesiredTproxyService): TproxyService => ({
   serviceId: service.service_id,
+  ...(service.counts_for && { countsFor: service.counts_for }),
   name: service.name,
   mark: service.mark,
   peerId: service.peer_id,
@@ -232,6 +233,7 @@ const describeExit = (one: TproxyExit): string =>
 const describePeer = (one: TproxyPeer): string =>
   [
     `${one.host}:${one.port}`,
+    ...(one.isPunched ? ['through NAT'] : []),
     ...(one.apiPort ? [`API port ${one.apiPort}`] : []),
     ...describePaths(one.paths),
   ].join(', ');

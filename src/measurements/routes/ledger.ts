@@ -30,6 +30,8 @@ export interface LedgerDeps {
   readonly routeFinder: () => Promise<FindRoute>;
   /** The other branch that has this network, if this host is a branch's gateway. */
   readonly farSiteOf?: (cidr: string) => string | undefined;
+  /** Is told of each flow to such a branch. */
+  readonly onFarTraffic?: (site: string) => void;
   /** Whether a route or service still exists. */
   readonly isLive: (key: string) => boolean;
   /** When the agent's previous run began. */
@@ -45,7 +47,7 @@ function readUse(file: MeasurementFile, key: string): Use | undefined {
   return row && { last: row.last, days: row.days.split(',').map((bytes) => Number(bytes) || 0) };
 }
 
-export function createLedger({ clock, routeFinder, farSiteOf, isLive, lastStart }: LedgerDeps) {
+export function createLedger({ clock, routeFinder, farSiteOf, onFarTraffic, isLive, lastStart }: LedgerDeps) {
   const unsaved = new Map<string, Use>();
   let spans: readonly Period[] = [];
   /** The routes whose use on `day` is in the file. */
@@ -73,6 +75,7 @@ export function createLedger({ clock, routeFinder, farSiteOf, isLive, lastStart 
       if (route?.service_id !== serviceId) return undefined;
       const site = route.dest_cidr && farSiteOf?.(route.dest_cidr);
       if (site) bySite.set(site, (bySite.get(site) ?? 0) + Number(bytes));
+      if (site) onFarTraffic?.(site);
       return book(route.key, Number(bytes));
     });
   }
