@@ -1,5 +1,5 @@
 /**
- * `npm run demo`: connects three offices, in network namespaces that are removed at the end.
+ * `npm run demo`: connects four offices, in network namespaces that are removed at the end.
  *
  *   npm run demo -- --keep     leaves the lab standing and says how to enter it and open its console
  *
@@ -110,11 +110,12 @@ async function main(): Promise<void> {
   for (const { prefix } of keptLabs())
     say(`Note: an earlier lab, ${prefix}, still stands; node --import=tsx ops/lab/remove.ts ${prefix}`);
 
-  say('Arctic: the head office hq, and the branches paris and rome. Each host is a network namespace.');
+  say('Arctic: the head office hq, and the branches paris, rome and oslo. Each host is a network namespace.');
   const lab = await createLab({
     agents: OFFICES,
     uplinks: { paris: LINES.map(() => 'wire') },
     link: LONG_LINK,
+    routers: { rome: 'ordinary', oslo: 'ordinary' },
   });
   const state: DemoState = { lab, directRate: 0, sha256: '' };
   let result: Awaited<ReturnType<typeof showAll>>;

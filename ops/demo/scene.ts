@@ -15,7 +15,7 @@ export const PORT = 8000;
 /** The port that the demo denies. */
 export const TELNET = 23;
 /** The client is in paris, and the server at the head office. */
-export const OFFICES = ['paris', 'hq', 'rome'] as const;
+export const OFFICES = ['paris', 'hq', 'rome', 'oslo'] as const;
 export const LINES = ['wan0', 'wan1'] as const;
 export type Line = (typeof LINES)[number];
 

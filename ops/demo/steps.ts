@@ -7,6 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { preloadTool } from '../lab/build-tools.ts';
 import { denial, history } from './access.ts';
+import { directPath } from './direct.ts';
 import { failover, outage } from './outage.ts';
 import {
   arctic,
@@ -81,7 +82,7 @@ createServer((request, response) => {
 };
 
 const connect: Step = {
-  title: 'Connect three offices',
+  title: 'Connect four offices',
   does: 'Runs `arctic setup` on the gateway of each office.',
   proves: 'one command at each office connects all of them, without a server or an account.',
   async run({ lab }) {
@@ -94,10 +95,11 @@ const connect: Step = {
       ];
     };
     const seen = [...(await setUp('hq', '--connect-sites'))];
-    for (const branch of OFFICES.filter((office) => office !== 'hq')) {
+    const joins = OFFICES.filter((office) => office !== 'hq').map(async (branch) => {
       const { token } = await arcticJson<{ token: string }>(lab, 'hq', 'peers', 'invite');
-      seen.push(...(await setUp(branch, '--join', token)));
-    }
+      return setUp(branch, '--join', token);
+    });
+    seen.push(...(await Promise.all(joins)).flat());
     return [...seen, ...(await typed(lab, 'hq', 'sites', 'list'))];
   },
 };
@@ -154,6 +156,7 @@ export const STEPS: readonly Step[] = [
   withoutArctic,
   connect,
   accelerated,
+  directPath,
   denial,
   repair,
   outage,
