@@ -91,7 +91,7 @@ const connect: Step = {
       const shown = flags.join(' ').replace(/sec_\S+/, 'TOKEN');
       return [
         `${host}# arctic setup --unattended ${shown}`,
-        /^Ready:.*?\./ms.exec(output)?.[0].replace(/\s+/g, ' ') ?? '',
+        /^Ready:.*?\.(?=\s|$)/ms.exec(output)?.[0].replace(/\s+/g, ' ') ?? '',
       ];
     };
     const seen = [...(await setUp('hq', '--connect-sites'))];

@@ -5,9 +5,14 @@
  *
  * The lines of nat.ts share one conntrack table, which translates a packet only once. Hole punching needs a table at each end.
  */
-import type { Lab } from './lab.ts';
 import { ipBatch } from './namespaces.ts';
-import { type HostPlan, type LabInterface, providerDevice, type TopologyPlan } from './topology.ts';
+import {
+  type HostPlan,
+  type LabHost,
+  type LabInterface,
+  providerDevice,
+  type TopologyPlan,
+} from './topology.ts';
 
 /** Every kind drops unsolicited packets, and none has a hairpin. Only `ipv6` forwards IPv6. */
 export type Router =
@@ -111,7 +116,13 @@ const rulesetOf = (router: Router): string => `table inet router {
   }
 }`;
 
-export async function startRouters(lab: Lab, routers: Routers): Promise<void> {
+interface Hosts {
+  readonly hosts: readonly LabHost[];
+  host(name: string): LabHost;
+  exec(host: string, argv: readonly string[]): Promise<unknown>;
+}
+
+export async function startRouters(lab: Hosts, routers: Routers): Promise<void> {
   const started = Object.entries(routers).flatMap(([site, router]) =>
     layersOf(site, router).map((host) => lab.exec(host, ['nft', rulesetOf(router)])),
   );
@@ -119,16 +130,16 @@ export async function startRouters(lab: Lab, routers: Routers): Promise<void> {
 }
 
 /** The NAT that has the site's public address. */
-const outermostOf = (lab: Lab, site: string) =>
+const outermostOf = (lab: Hosts, site: string) =>
   lab.hosts.find(({ name }) => name === `${site}-carrier`) ?? lab.host(`${site}-router`);
 
 /** The site's NAT loses its mappings, as in a restart. */
-export async function forgetMappings(lab: Lab, site: string): Promise<void> {
+export async function forgetMappings(lab: Hosts, site: string): Promise<void> {
   await lab.exec(outermostOf(lab, site).name, ['conntrack', '-F']);
 }
 
 /** The site's NAT gets another public IPv4 address, and the former one is dead. A lab can do so once for each site. */
-export async function changeAddress(lab: Lab, site: string): Promise<void> {
+export async function changeAddress(lab: Hosts, site: string): Promise<void> {
   const { namespace, address } = outermostOf(lab, site);
   const inNetwork = (last: string) => address.ipv4.replace(/\d+$/, last);
   await ipBatch(

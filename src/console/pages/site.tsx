@@ -94,7 +94,7 @@ function Links({
 }: {
   readonly site: SiteState;
   readonly lines: readonly SiteLine[];
-  readonly ways: readonly Pick<PairWay, 'sites' | 'way' | 'text'>[];
+  readonly ways: readonly (Pick<PairWay, 'way' | 'text'> & { readonly sites: readonly string[] })[];
 }) {
   const own = lines
     .filter(({ ends }) => ends.includes(site))

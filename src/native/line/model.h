@@ -1,4 +1,5 @@
-// The model of a line in one direction, and the rate that follows from it (ops/docs/congestion.md). It has no socket and no clock.
+// The model of a line in one direction, and the rate that follows from it (ops/docs/congestion.md).
+// It has no socket and no clock.
 //
 // While a queue stands, the peer receives at the line's rate; without one, the line carries at least that much. The model
 // therefore keeps a short queue. A line that drops packets before it queues them gets a ceiling instead.
