@@ -92,6 +92,20 @@ const itemText = ([first, ...others]: Item): string =>
       : { ...first, dest_cidr: `${first.dest_cidr} and ${others.length} more networks` },
   );
 
+function directLines({
+  direct_paths: { ended, allowed } = { ended: 0, allowed: 0 },
+}: Effect): readonly string[] {
+  const branches = (count: number): string => (count === 1 ? 'One branch' : `${count} branches`);
+  return [
+    ended > 0
+      ? `${branches(ended)} will use no direct path, apart from links. That traffic takes the hub.`
+      : [],
+    allowed > 0
+      ? `${branches(allowed)} will look for direct paths. The hub's firewall does not see that traffic.`
+      : [],
+  ].flat();
+}
+
 /** Without a line end. @param notesNetworks the hosts' networks were asked for, so their lack is news */
 export function effectText(effect: Effect, style: Style, now: number, notesNetworks = true): string {
   const shown = shownOf(effect);
@@ -108,9 +122,13 @@ export function effectText(effect: Effect, style: Style, now: number, notesNetwo
   const hosts = unknown.length > 3 ? `${unknown.length} hosts` : unknown.join(', ');
   const notes = [
     ...restLines(effect, shown.flat()),
+    ...directLines(effect),
     ...(hosts === '' ? [] : [`The attached networks of ${hosts} are unknown and were not considered.`]),
   ];
-  const head = lines.length === 0 && effect.complete ? 'Effect on traffic: none.' : 'Effect on traffic:';
+  const head =
+    lines.length === 0 && effect.complete && !effect.direct_paths
+      ? 'Effect on traffic: none.'
+      : 'Effect on traffic:';
   return [head, ...lines, ...notes.map((note) => `  ${printable(note)}`), protectionNote(effect) ?? []]
     .flat()
     .join('\n');

@@ -5,6 +5,7 @@ import { sitesNearChange } from '../../projections/effect/changed-networks.ts';
 import { effectOf, type Networks } from '../../projections/effect/effect.ts';
 import { omittedBranches } from '../../projections/effect/new-branches.ts';
 import type { Routing } from '../../projections/effect/routing.ts';
+import { changeOfDirectPaths } from '../../projections/sites/direct.ts';
 import type { Views } from '../../projections/views.ts';
 import { forEachOf, type Work } from '../scheduling/slices.ts';
 import type { ServiceId } from '../vocabulary/brand.ts';
@@ -25,13 +26,14 @@ export class DryRun extends Error {
   readonly count: number;
   /** The number of new branches whose own routes `after` lacks. */
   readonly omitted: number;
+  readonly directPaths: Effect['direct_paths'];
   readonly before: Routing;
   readonly after: Routing;
   /** By name, without the connections between sites. */
   readonly services: Readonly<Record<'created' | 'deleted', readonly string[]>>;
 
   constructor(
-    { count, omitted, services }: Pick<DryRun, 'count' | 'omitted' | 'services'>,
+    { count, omitted, services, directPaths }: Pick<DryRun, 'count' | 'omitted' | 'services' | 'directPaths'>,
     before: Routing,
     after: Routing,
   ) {
@@ -41,11 +43,16 @@ export class DryRun extends Error {
     this.before = before;
     this.after = after;
     this.omitted = omitted;
+    this.directPaths = directPaths;
   }
 
   *effect(networks: Networks, shown = (state: Routing) => state): Work<Effect> {
     const effect = yield* effectOf(shown(this.before), shown(this.after), networks);
-    return this.omitted === 0 ? effect : { ...effect, omitted_gateways: this.omitted };
+    return {
+      ...effect,
+      ...(this.omitted > 0 && { omitted_gateways: this.omitted }),
+      ...(this.directPaths && { direct_paths: this.directPaths }),
+    };
   }
 }
 
@@ -75,6 +82,7 @@ export function* dryRunOf(
   const summary = {
     count: events.length,
     omitted: omitted.size,
+    directPaths: changeOfDirectPaths(views, staged.views),
     services: {
       created: namesIn(staged.views, 'service.created'),
       deleted: namesIn(views, 'service.deleted'),

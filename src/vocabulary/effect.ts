@@ -94,6 +94,8 @@ export interface Effect {
   readonly between_sites: readonly BetweenSites[];
   /** The gateways of so many new branches had no route before, and their own traffic is neither counted nor listed. */
   readonly omitted_gateways?: number;
+  /** So many branches lose or gain the use of direct paths. Absent if none does. */
+  readonly direct_paths?: { readonly ended: number; readonly allowed: number };
   /** These hosts were taken to have no networks of their own. */
   readonly unknown_networks: readonly Named[];
 }

@@ -132,6 +132,12 @@ export const Effect = Type.Unsafe<EffectData>(
           'Gateways of new branches whose own traffic is neither counted nor listed. None of it was encrypted before.',
         ),
       ),
+      direct_paths: Type.Optional(
+        Type.Object(
+          { ended: Type.Integer(), allowed: Type.Integer() },
+          { ...strict, description: 'The numbers of branches that lose or gain the use of direct paths.' },
+        ),
+      ),
       unknown_networks: Type.Array(Named, {
         description: 'Hosts whose attached networks are unknown. The analysis assumes that they have none.',
       }),

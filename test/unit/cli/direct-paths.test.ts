@@ -25,7 +25,11 @@ t.test('new sites get direct paths, and a file without the key keeps the value',
   t.equal((await exported()).direct_paths, 'off');
   await good('compose rollback --yes');
   t.equal(value(), 'auto', 'rolled back');
-  await good('sites connect --direct-paths off --dry-run');
+  t.match(await good('sites connect --direct-paths off --dry-run'), /branches will use no direct path/);
+  t.match(
+    await good('services update paris-hq --bandwidth-limit 5 --dry-run'),
+    /One branch will use no direct path/,
+  );
   t.equal(value(), 'auto', 'a dry run changes nothing');
   t.match(await good('sites connect --direct-paths off --yes'), /Direct paths are off/);
   await apply({ sites: sitesWith('paris').slice(1) });
