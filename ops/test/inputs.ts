@@ -9,7 +9,7 @@ const GENERATED = /(^|\/)(\.git|\.lab|\.tap|build|coverage|dist|node_modules)$|\
 
 /** The variables that choose other seeds, sizes or programs for a test. */
 const SETTINGS =
-  /^(ARCTIC|CLUSTER|ENGINE|FUZZ|RELAY|TAP)_|_(RELEASE|MS)$|^(CXX|CXXFLAGS|NODE_OPTIONS|SEEDS|TZ)$/;
+  /^(ARCTIC|CLUSTER|DIRECT|ENGINE|FUZZ|RELAY|TAP)_|_(RELEASE|MS)$|^(CXX|CXXFLAGS|NODE_OPTIONS|SEEDS|TZ)$/;
 /** These differ from run to run, and change no result. */
 const PLACES = /^ARCTIC_(CACHE|TEST_\w+)$|^TAP_TIMEOUT$/;
 

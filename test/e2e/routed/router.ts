@@ -40,7 +40,8 @@ export async function connectOffices(
     const site = { name: office.name, networks: networksOf(office, families) };
     await callerOf(hub)('POST', '/v1/sites', { ...site, gateway_ids: [members[at]?.identity.peer_id] });
   }
-  await callerOf(hub)('POST', '/v1/sites/connect');
+  // The routed network is a star, and its hub filters.
+  await callerOf(hub)('POST', '/v1/sites/connect', { direct_paths: 'off' });
   await applied(members);
   return members;
 }

@@ -8,6 +8,8 @@ const ORDINARY = { a: 'ordinary', b: 'ordinary' } as const;
 const KINDS = ['open', 'ordinary', 'carrier', 'random'] as const;
 /** Longer than a path takes to form, because an exchange through the hub and its pause take 0.28 s. */
 const EXCHANGES = 40;
+/** The manual's three minutes, and the time for which both ends keep their rules. */
+const QUIET_SECONDS = 230;
 
 const findsPath = (branches) => async (t: Test) => {
   const s = await createBranches(t, branches);
@@ -93,9 +95,47 @@ const CASES: Record<string, (t: Test) => Promise<void>> = {
     t.strictSame(failed, [], 'the connection survives, and its bytes are intact');
     s.findsNoPlaintext();
   },
+
+  async restarts(t) {
+    const s = await createBranches(t, ORDINARY);
+    const others = s.probe('a', 'b');
+    if (!(await others.turnsDirect('traffic is direct'))) return;
+    const client = s.probe('a', 'b', ['session']);
+    await client.turnsDirect('a connection opens on the path');
+    for (const site of ['a', 'b']) {
+      await s.lab.restartAgent(site);
+      await client.next('session', 10, now());
+      await others.turnsDirect(`the path returns after a restart of ${site}`, now(), 3 * FORMING_SECONDS);
+    }
+    await s.lab.restartAgent('hq', async () => {
+      await sleep(FORMING_SECONDS * 1_000);
+      await others.turnsDirect('it needs no hub', now(), 2);
+    });
+    const failed = client.record('session').filter(({ ms }) => ms === Infinity);
+    t.strictSame(failed, [], 'the connection survives all three');
+    s.findsNoPlaintext();
+  },
+
+  ...(process.env['ARCTIC_LONG'] && {
+    async quiet(t) {
+      const s = await createBranches(t, ORDINARY);
+      const client = s.probe('a', 'b');
+      if (!(await client.turnsDirect('traffic is direct'))) return;
+      await client.stop();
+      await sleep(QUIET_SECONDS * 1_000);
+      const packets = await s.countBetween();
+      await sleep(40_000);
+      t.equal(await packets(), 0, 'a quiet pair sends nothing');
+      for (const site of ['a', 'b']) {
+        const { stdout } = await s.lab.exec(site, ['ip', '-o', 'link']);
+        t.equal(stdout.match(/arctun/g)?.length, 1, `${site} has only its tunnel to the hub`);
+      }
+      await s.probe('b', 'a').turnsDirect('new traffic finds a new path');
+    },
+  }),
 };
 
 for (const name of process.env['DIRECT_CASES']?.split(',') ?? Object.keys(CASES)) {
   if (!(name in CASES)) throw new Error(`no case ${name}, only ${Object.keys(CASES).join(', ')}`);
-  t.test(name, { timeout: 240_000 }, CASES[name]);
+  t.test(name, { timeout: 480_000 }, CASES[name]);
 }

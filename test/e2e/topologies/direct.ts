@@ -30,6 +30,7 @@ export async function createBranches(
 ) {
   const names = ['hq', ...Object.keys(branches)];
   const s = await createSites(t, Object.fromEntries(names.map((name) => [name, 'public'])), {
+    descriptorStore: true,
     uplinks: { hq: [{ rateMbit: 100, delayMs: HUB_DELAY_MS }] },
     routers: Object.fromEntries(Object.entries(branches).filter(([, line]) => line !== 'open')),
   });

@@ -30,7 +30,8 @@ int main() {
           &peer.least_rtt_us, &peer.sent, &peer.retransmitted});
   auto& kcp = *all.Line("p");
   Number({&kcp.rtt_us, &kcp.loss_ppm, &kcp.samples, &kcp.streams, &kcp.bandwidth, &kcp.parity, &kcp.sent, &kcp.sent_bytes,
-          &kcp.received, &kcp.received_bytes, &kcp.missing, &kcp.recovered, &kcp.repeated, &kcp.repeated_bytes});
+          &kcp.received, &kcp.received_bytes, &kcp.missing, &kcp.recovered, &kcp.repeated, &kcp.repeated_bytes,
+          &kcp.remote_port});
   all.atlas->Of("p")->SetIncoming({3'750'000, 60'000, 20'500, 10'000, 2'000, 31, 1'000'000});
 
   Events events(1);
