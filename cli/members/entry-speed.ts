@@ -66,11 +66,15 @@ async function speedAt(
   ]);
   const measurement = reply?.answer ?? null;
   const exit = measurement?.peer_id ?? null;
+  // On a direct path, the far end is no exit of the service.
+  const far =
+    ends.find(({ peer_id }) => peer_id === exit) ??
+    (exit === null ? undefined : await client.get(`/v1/peers/${exit}`).catch(() => undefined));
   return {
     service_id: id,
     service: name,
     entry: { ...entry, error: reply?.error ?? null },
-    exit: ends.find(({ peer_id }) => peer_id === exit)?.name ?? exit,
+    exit: far?.name ?? exit,
     measurement,
     around: isShort
       ? {

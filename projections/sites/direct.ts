@@ -2,6 +2,7 @@
 import type { PeerId, SiteId } from '../../src/vocabulary/brand.ts';
 import type { WayReason } from '../../src/vocabulary/direct-paths.ts';
 import { memoEach } from '../desired/memo.ts';
+import { namedExits } from '../desired/relevant.ts';
 import type { Connections, Views } from '../views.ts';
 import { isHub } from './layout.ts';
 import { isToInternet, tableOf } from './table.ts';
@@ -35,6 +36,16 @@ export function areBranches(views: Pick<Views, 'sites' | 'peers'>, ...gateways: 
   return new Set([one, other, hub, undefined]).size === 4;
 }
 
+/** Whether a tunnel between the two can only be a direct path or a link. */
+export const hasOnlyDirectPath = (views: Views, ...gateways: readonly [PeerId, PeerId]): boolean =>
+  areBranches(views, ...gateways) &&
+  !gateways.some((id) => isHub(views.sites().layout, views.peers.get(id)?.site_id)) &&
+  !views.services
+    .list()
+    .some(
+      (one) => !one.connects && gateways.every((id) => [one.source_peer_id, ...namedExits(one)].includes(id)),
+    );
+
 /** For the gateways of two branches. Undefined if the configuration allows the path. A link needs no such permission. */
 export function whyNoPath(
   views: Pick<Views, 'sites' | 'peers' | 'connections'>,
@@ -46,4 +57,17 @@ export function whyNoPath(
   if (layout.branches_reach === 'hub' && !peers.some((one) => isHub(layout, one?.site_id))) return 'apart';
   if (peers.some((one) => one?.site_id && limitedIn(views.connections()).has(one.site_id))) return 'limited';
   return peers.some((one) => one?.uplinks?.length) ? 'uplinks' : undefined;
+}
+
+/** Counts the branches of both states that lose or gain the use of direct paths. Undefined if none does. */
+export function changeOfDirectPaths(before: Views, after: Views) {
+  const hubs = [before, after].map((views) => views.sites().layout?.hub_id);
+  const changed = (hubs.includes(undefined) ? [] : before.sites().all).flatMap(({ id, gateways: [one] }) => {
+    if (one === undefined || hubs.includes(id) || after.peers.get(one)?.site_id !== id) return [];
+    const [was, is] = [before, after].map((views) => whyNoPath(views, one, one));
+    // The access rules tell the effect of keeping the branches apart.
+    return (was === undefined) === (is === undefined) || [was, is].includes('apart') ? [] : is === undefined;
+  });
+  const allowed = changed.filter(Boolean).length;
+  return changed.length === 0 ? undefined : { ended: changed.length - allowed, allowed };
 }

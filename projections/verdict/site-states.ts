@@ -158,7 +158,7 @@ function healthOf(site: Site, index: SiteIndex): Health {
     return outage ? health('down', 'down', outage.since) : health('unknown', 'connecting');
   }
   return (
-    ofLostGateways(site, gateway, index) ??
+    (index.directTo(site.id) ? undefined : ofLostGateways(site, gateway, index)) ??
     (isUnrelated && !index.directTo(site.id) ? byHub(site, gateway, index) : undefined) ??
     ofLostLinks(site, index) ??
     ofGateway(site, gateway, index) ??

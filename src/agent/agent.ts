@@ -100,6 +100,7 @@ async function assemble(
   const direct: Direct = wireDirectPaths(core, peering, engines, {
     record: (events) => enforcement.record(events),
     applied: () => enforcement.applied(),
+    detours: () => enforcement.failover.inForce(),
   });
   const measurements = measuring.start(engines, () => enforcement.firewall(), direct);
   const enforcement = wireEnforcement(core, peering, engines, handover, direct, (exit) =>

@@ -1,6 +1,7 @@
 /** Wires the direct paths to gossip, the engines and the reconcilers. */
 import { isIPv6 } from 'node:net';
 import { directId } from '../../projections/sites/with-direct-paths.ts';
+import type { Detours } from '../desired-state/contract.ts';
 import type { Planes } from '../direct/contract.ts';
 import { createDirectPaths } from '../direct/direct-paths.ts';
 import type { Seen } from '../gossip/contract.ts';
@@ -14,13 +15,18 @@ import type { Peering } from './peering.ts';
 
 export type Direct = ReturnType<typeof wireDirectPaths>;
 
+interface Enforced extends Pick<Planes, 'applied'> {
+  readonly record: Core['record'];
+  readonly detours: () => Detours;
+}
+
 const MEMORY_KEY = 'direct_peers';
 
 export function wireDirectPaths(
   core: Core,
   { gossip }: Peering,
   { engine, tunnel, onRelayDoubt }: Engines,
-  { record, applied }: { readonly record: Core['record'] } & Pick<Planes, 'applied'>,
+  { record, applied, detours }: Enforced,
 ) {
   const { settings, clock, identity, log, projections, undo } = core;
   const listeners = new Set<() => void>();
@@ -73,6 +79,10 @@ export function wireDirectPaths(
         const ids = [directId(identity.peerId, peer), directId(peer, identity.peerId)];
         return (await Promise.all(ids.map((id) => engine.flows(id)))).flat().length > 0;
       },
+      isAvoided: (peer) =>
+        detours()
+          .values()
+          .some((one) => one.tunnel.skipped.some(({ peer_id }) => peer_id === peer)),
       canKnock: (peer) => tunnel.statsOf(peer)?.epoch != null,
       knock: (peer, { ip, tunnel_port }) => tunnel.knock(peer, ip, tunnel_port),
       echo: tunnel.echo,

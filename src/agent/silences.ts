@@ -1,13 +1,20 @@
 /** Wires the record of silent peers to both engines. */
+import { hasOnlyDirectPath } from '../../projections/sites/direct.ts';
 import { isFailing } from '../engines/contract.ts';
 import { type Contact, createSilenceWatch } from '../paths/silences.ts';
+import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
 
-export function wireSilences({ clock }: Core, { engine, tunnel }: Engines, record: Core['record']) {
+export function wireSilences(
+  { clock, views, identity }: Core,
+  { engine, tunnel }: Engines,
+  record: Core['record'],
+) {
   function contactOf(peerId: string): Contact | undefined {
     const [stats, links] = [tunnel.statsOf(peerId), engine.counters().carriers[peerId]];
-    if (stats === undefined) return undefined;
+    // The hub carries the traffic of a direct path that is silent.
+    if (stats === undefined || hasOnlyDirectPath(views, identity.peerId, peerId as PeerId)) return undefined;
     const ages = [stats.heardAgoMs, links?.heardAgo].flatMap((ms) => ms ?? []);
     return {
       peerId,

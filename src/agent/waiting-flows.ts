@@ -43,7 +43,9 @@ export function watchWaitingFlows({ clock, whenFree, engine, gossip, location }:
   const lost = recurring(clock, LOST_PEER_MS, tryLost, whenFree);
 
   function tryLost(): void {
-    const silent = engine.configured().peers.filter(({ peerId }) => gossip.isSilent(peerId as PeerId));
+    const silent = engine
+      .configured()
+      .peers.filter(({ peerId, isPunched }) => !isPunched && gossip.isSilent(peerId as PeerId));
     const first = tried < silent.length ? tried : 0;
     tried = first + MAX_LOST_TRIES;
     for (const { peerId } of silent.slice(first, tried)) gossip.hurry(peerId as PeerId);

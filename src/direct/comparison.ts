@@ -16,6 +16,8 @@ const WORSE_MS = 3_000;
 /** It returns once it has been within a third of that margin for so long. Each departure doubles the time, until a long stay. */
 const PROOF_MS = 5_000;
 const MAX_PROOF_MS = 320_000;
+/** The most after a failure, which is noticed sooner than a loss. */
+const MAX_RECOVERY_MS = 40_000;
 
 const costOf = ({ rttMs, loss }: Quality): number => rttMs + loss * LOSS_MS;
 
@@ -26,7 +28,7 @@ export const inSeries = (one: Quality, other: Quality): Quality => ({
 
 export class Comparison {
   /** Undefined while the direct path is the choice. */
-  objection: Extract<WayReason, 'lossy' | 'slower' | 'failed'> | undefined;
+  objection: Extract<WayReason, 'lossy' | 'slower' | 'recovering'> | undefined;
   #isNew = true;
   /** Since when the figures contradict the choice. */
   #since: number | undefined;
@@ -39,7 +41,8 @@ export class Comparison {
     const contradicts = this.objection ? excess <= 1 / 3 : excess > 1;
     const cause = hub && (direct.loss - hub.loss) * LOSS_MS > direct.rttMs - hub.rttMs ? 'lossy' : 'slower';
     this.#since = contradicts ? (this.#since ?? now) : undefined;
-    const wait = this.#isNew || hub === undefined ? 0 : this.objection ? this.#proof : WORSE_MS;
+    const proof = Math.min(this.#proof, this.objection === 'recovering' ? MAX_RECOVERY_MS : MAX_PROOF_MS);
+    const wait = this.#isNew || hub === undefined ? 0 : this.objection ? proof : WORSE_MS;
     this.#isNew = false;
     if (this.objection && excess > 1) this.objection = cause;
     if (this.#since === undefined || now - this.#since < wait) return;

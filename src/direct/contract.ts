@@ -21,6 +21,8 @@ export interface Planes {
   };
   /** KCP or TCP is up. */
   carriesTcp(peer: PeerId): boolean;
+  /** The connection of a link leads past this exit. */
+  isAvoided(peer: PeerId): boolean;
   /** The path has an open TCP connection of either site. */
   hasFlows(peer: PeerId): Promise<boolean>;
   /** The tunnel has a device and keys for the peer. */

@@ -3,9 +3,8 @@
  *
  *   closed --traffic, or the peer's offer--> meeting --it carries both planes--> open --quiet, or it fails--> closed
  *
- * An end sends its offer only once its rules take the peer's traffic, and chooses the path only after the peer's offer. Both count
- * the quiet time from the last traffic or offer, and keep their rules a little longer. So neither sends into a path that the other
- * has dropped.
+ * An end sends its offer only once its rules take the peer's traffic, and keeps them until the pair has been quiet. It uses the path
+ * only for a shorter time after the peer's last offer or payload. So neither sends into a path that the other has dropped.
  */
 import type { WayReason } from '../vocabulary/direct-paths.ts';
 import { Comparison, type Quality } from './comparison.ts';
@@ -23,6 +22,10 @@ const REFRESH_MS = 60_000;
 /** After a failed meeting, doubling. */
 const RETRY_MS = 15_000;
 const MAX_RETRY_MS = 1_800_000;
+/** A silent path ends after this time, and its connections with it. That lies between its first two meetings. */
+const GONE_MS = 25_000;
+/** These outlast the five minutes for which a connection can resume. */
+const AWAITED_MEETINGS = 4;
 /** A link's own addresses get this time before a meeting. */
 const LINK_MS = 2_000;
 /** The peer's offers that are followed: so many at once, and then one in this time. That bounds the knocks which it can cause. */
@@ -55,6 +58,8 @@ export class Course {
   #beganAt = NEVER;
   #offeredAt = NEVER;
   #echoedAt = NEVER;
+  /** The peer's last offer, or the last payload on the path. */
+  #confirmedAt = NEVER;
   #isAnswered = false;
   #failures = 0;
   #retryAt = NEVER;
@@ -64,9 +69,15 @@ export class Course {
     if (isLinked) this.#retryAt = now + LINK_MS;
   }
 
-  /** The sites have traffic on any way, or the path has an open connection. */
+  /** The sites have traffic on any way. */
   use(now: number): void {
     this.#usedAt = this.#activeAt = now;
+  }
+
+  /** The path has payload or an open connection, which the peer sees too. */
+  carry(now: number): void {
+    this.use(now);
+    this.#confirmedAt = now;
   }
 
   reason(now: number, { isLinked, ban }: Pick<Sight, 'isLinked' | 'ban'>): WayReason {
@@ -111,9 +122,9 @@ export class Course {
   }
 
   /** The peer's offer has come. True if it is the first of this meeting. */
-  answer(): boolean {
+  answer(now: number): boolean {
     const isFirst = this.phase === 'meeting' && !this.#isAnswered;
-    this.#isAnswered = true;
+    [this.#isAnswered, this.#confirmedAt] = [true, now];
     return isFirst;
   }
 
@@ -130,17 +141,21 @@ export class Course {
     // Without a hub there is no meeting, and no other way.
     const isLastResort = hub === undefined && this.isHeld && this.#failure === 'failed';
     if (works && (isLinked || isAgreed || isLastResort)) [this.phase, this.#failures] = ['open', 0];
+    else if (works && this.phase === 'closed')
+      this.#retryAt = Math.min(this.#retryAt, this.#beganAt + RETRY_MS + MEETING_MS);
     if (this.phase === 'open' && works) this.#comparison.observe(now, direct, hub);
     else if (this.phase === 'open') {
-      this.#comparison.leave(now, 'failed');
+      // A link's connections have a hold-down of their own.
+      if (!isLinked) this.#comparison.leave(now, 'recovering');
       [this.phase, this.#failure, this.#retryAt] = ['closed', 'failed', isLinked ? now + LINK_MS : now];
     } else if (this.phase === 'meeting' && now - this.#beganAt >= MEETING_MS)
       this.fail(now, direct ? 'no_tcp' : this.#failure === 'failed' ? 'failed' : 'not_found');
 
-    const isQuiet = now - this.#activeAt >= QUIET_MS + LINGER_MS;
-    if (isQuiet && !isLinked && this.phase === 'open') [this.phase, this.#failure] = ['closed', 'searching'];
-    // Connections may wait for a path that has just failed.
-    const isGivenUp = this.phase === 'closed' && this.#failures > (this.#failure === 'failed' ? 2 : 0);
-    if (isQuiet || isGivenUp) this.isHeld = false;
+    if (this.phase === 'open' && !isLinked && now - this.#confirmedAt >= QUIET_MS)
+      [this.phase, this.#failure] = ['closed', 'searching'];
+    // A peer that is heard may have opened its end. Connections wait for a peer that is down, as they would at the hub.
+    const isAwaited = this.#failure === 'failed' && !this.#isAnswered && this.#failures <= AWAITED_MEETINGS;
+    const isGivenUp = this.phase === 'closed' && this.#failures > 0 && heardAgoMs >= GONE_MS && !isAwaited;
+    if (isGivenUp || now - this.#activeAt >= QUIET_MS + LINGER_MS) this.isHeld = false;
   }
 }

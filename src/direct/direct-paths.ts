@@ -132,9 +132,14 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
     if (course.takeEcho(now)) planes.echo(peer);
     if (course.isHeld && now - pair.flowsAskedAt >= FLOWS_MS) {
       pair.flowsAskedAt = now;
-      void planes.hasFlows(peer).then((has) => has && course.use(clock.monotonic()));
+      void planes.hasFlows(peer).then((has) => has && course.carry(clock.monotonic()));
     }
-    show(pair, course.reason(now, sight), sight);
+    const reason = course.reason(now, sight);
+    show(
+      pair,
+      reason === 'better' && sight.isLinked && planes.isAvoided(peer) ? 'recovering' : reason,
+      sight,
+    );
     if (!sight.isLinked && course.isOver(now)) pairs.delete(peer);
   }
 
@@ -190,7 +195,7 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
       pairWith(peer)?.course.use(clock.monotonic());
       if (isNew) look();
     },
-    noteCarried: (peer) => pairs.get(peer as PeerId)?.course.use(clock.monotonic()),
+    noteCarried: (peer) => pairs.get(peer as PeerId)?.course.carry(clock.monotonic()),
     hurry: () => void (isRunning && pairs.size > 0 && look()),
     introduced(introduction, hub) {
       const { is_answer, refusal } = introduction.offer;
@@ -207,7 +212,7 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
       else {
         if (!is_answer) void offer(pair, hub, true);
         const isSilent = !is_answer && planes.tunnelTo(peer).heardAgoMs >= SILENT_MS;
-        pair.search.learn(introduction, pair.course.answer() || isSilent);
+        pair.search.learn(introduction, pair.course.answer(now) || isSilent);
       }
       look();
     },

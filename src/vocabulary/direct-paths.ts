@@ -11,6 +11,7 @@ export const WAY_REASONS = {
   not_found: 'the gateways found no direct path, as behind two NATs with random ports',
   no_tcp: 'the direct path passes the tunnel, but neither KCP nor TCP',
   failed: 'the direct path has stopped responding',
+  recovering: 'the direct path responds, but has yet to prove stable',
   lossy: 'the direct path loses more packets',
   slower: 'the direct path is slower',
   full: 'a gateway already has as many direct paths as it may hold',

@@ -43,7 +43,7 @@ export class PeerPaths {
   readonly #all = new Map<number, PathState>();
   readonly #zero = this.#stateOf(0);
   #further: readonly PathState[] = [];
-  readonly #steering = new Steering();
+  #steering = new Steering();
   /** The steering as it was last published. */
   #shown: SnapshotPaths | undefined;
   #restsUntil = Number.NEGATIVE_INFINITY;
@@ -129,8 +129,9 @@ export class PeerPaths {
     this.#restsUntil = Number.NEGATIVE_INFINITY;
   }
 
-  /** No service needs the peer any more. */
+  /** No service needs the peer any more. Nobody judges its paths then, so their verdicts must not return with it. */
   clear(): void {
+    this.#steering = new Steering();
     this.configure({ endpoint: undefined });
     this.#zero.endpoint = { ...this.#zero.endpoint, to: undefined };
   }

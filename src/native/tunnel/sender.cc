@@ -81,7 +81,8 @@ void Sender::Send(const PeerEntry& entry, Path& path, const Signal& signal) {
   const bool is_receipt = signal.flag == (kAnswer | kReceipt), is_probe = (signal.flag & kProbe) != 0;
   const bool is_echo = is_probe && (signal.ticket & Answers::kEcho) != 0;
   const bool ticketed = signal.size >= kOverhead + kTicketLength;
-  if (!entry.send) return;
+  // Without a device this host takes no packets, so the peer must not find the tunnel up.
+  if (!entry.send || !entry.tun) return;
   // The peer's backlog of our packets is no part of a receipt's round trip.
   Aim(entry, path, is_receipt ? signal.flag | kOvertakes : signal.flag);
   uint8_t* text = packer_.AppendBlank(ticketed ? signal.size - kOverhead : 0);

@@ -27,7 +27,7 @@ function play(course: Course, from: number, until: number, sight: Sight, { isBus
 function opened(): Course {
   const course = new Course(0, false);
   play(course, 0, 1, NONE);
-  course.answer();
+  course.answer(1_000);
   play(course, 1, 2, WORKS);
   return course;
 }
@@ -36,7 +36,7 @@ t.test("a path is chosen only after the peer's offer, and when it carries both p
   const course = new Course(0, false);
   t.strictSame(play(course, 0, 3, WORKS), [0]);
   t.equal(course.reason(3_000, WORKS), 'searching', 'the peer may lack its rules');
-  course.answer();
+  course.answer(3_000);
   play(course, 3, 4, { ...WORKS, heardAgoMs: 60_000 });
   t.equal(course.reason(4_000, WORKS), 'searching', 'the tunnel is that of an earlier path');
   play(course, 4, 5, { ...WORKS, carriesTcp: false });
@@ -71,6 +71,44 @@ t.test('a failed path is left at once, and needs a new meeting unless no hub is 
   t.equal(course.reason(12_000, WORKS), 'failed');
   play(course, 12, 13, { ...WORKS, hub: undefined });
   t.equal(course.reason(13_000, WORKS), 'better');
+});
+
+t.test('neither end sends into a path that the other has dropped', async (t) => {
+  const slow = new Course(0, false);
+  play(slow, 0, 20, { ...WORKS, carriesTcp: false });
+  t.strictSame([slow.reason(20_000, WORKS), slow.isHeld], ['no_tcp', true], 'the peer may have been faster');
+  const unanswered = opened();
+  play(unanswered, 2, 182, WORKS);
+  t.equal(
+    unanswered.reason(182_000, WORKS),
+    'searching',
+    'its traffic took the hub, and its offers were lost',
+  );
+});
+
+t.test('connections wait for a peer that is down, but not for a path that is gone', async (t) => {
+  const releasedAt = (isAnswered: boolean) => {
+    const course = opened();
+    for (let second = 2; ; second += 1) {
+      play(course, second, second + 1, { ...NONE, heardAgoMs: (second - 2) * 1_000 });
+      if (isAnswered) course.answer(second * 1_000);
+      if (!course.isHeld) return second - 2;
+    }
+  };
+  t.equal(releasedAt(true), 25);
+  t.ok(releasedAt(false) >= 300);
+});
+
+t.test('a path that keeps failing returns within a minute, and says why it waits', async (t) => {
+  const course = opened();
+  for (let from = 2; from < 1_000; from += 100) {
+    play(course, from, from + 1, NONE);
+    course.answer(from * 1_000);
+    play(course, from + 1, from + 3, WORKS);
+    t.equal(course.reason((from + 3) * 1_000, WORKS), 'recovering');
+    play(course, from + 3, from + 45, WORKS);
+    t.equal(course.reason((from + 45) * 1_000, WORKS), 'better');
+  }
 });
 
 t.test('a ban ends the choice and the offers, but not for a link', async (t) => {
