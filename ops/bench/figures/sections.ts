@@ -256,6 +256,36 @@ export const SECTIONS: Readonly<Record<string, Section>> = {
         },
       ),
   },
+  connected: {
+    command: 'sites.ts --part=connected --agents=4,25 --stand-ins=4,25,100 --idle=20',
+    write: (read) =>
+      beside(
+        read,
+        Object.fromEntries(
+          ['4 agents', '4 stand-ins', '25 agents', '25 stand-ins', '100 stand-ins'].map((one) => [one, one]),
+        ),
+        {
+          'Idle CPU, % of a core': ['connected', 'idle, % of a core'],
+          'Busy CPU, % of a core': ['connected', 'busy, % of a core'],
+          'Memory, MB': ['connected', 'busy, MB'],
+          'CPU from a start until all have traffic, s': ['connected', 'start to all, s of CPU'],
+        },
+      ),
+  },
+  direct: {
+    command: 'direct.ts',
+    write: (read) =>
+      beside(
+        read,
+        { arctic: 'Arctic', nebula: 'Nebula' },
+        {
+          'From the first packet to a direct path, s': ['a direct path', 'to a direct path, s'],
+          'RTT on the path, ms': ['a direct path', 'round trip, ms'],
+          'RTT without a tunnel, ms': ['a direct path', 'routed round trip, ms'],
+          'A download with CUBIC, Mbit/s': ['a direct path', 'download, Mbit/s'],
+        },
+      ),
+  },
   growth: {
     command: `growth.ts --scales=10,100 --rows=${Object.keys(OPERATIONS)}`,
     write: (read) =>
