@@ -40,7 +40,7 @@ interface Pair {
   readonly course: Course;
   readonly search: Search;
   flowsAskedAt: number;
-  shown?: SiteWay;
+  shown?: SiteWay | undefined;
 }
 
 export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
@@ -54,6 +54,8 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
   const linked = () => linkedWith(views.sites().layout, siteOf(local) ?? '');
   /** The standby's own traffic always takes its connection to the branch, so it only answers. */
   const isStandby = (): boolean => isHub(views.sites().layout, siteOf(local));
+  /** Of a site's two gateways, only the one with the shared address has its traffic. */
+  const isActive = (peer: PeerId): boolean => gatewaysOf(views, siteOf(peer))[0] === peer;
   const termsOf = ({ peer, site }: Pick<Pair, 'peer' | 'site'>) => ({
     isLinked: linked().includes(site),
     ban: whyNoPath(views, local, peer),
@@ -86,8 +88,12 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
 
   function isChosen(pair: Pair): boolean {
     const terms = termsOf(pair);
-    const areActive = [local, pair.peer].every((peer) => gatewaysOf(views, siteOf(peer))[0] === peer);
-    return areActive && !terms.isLinked && pair.course.reason(clock.monotonic(), terms) === 'better';
+    return (
+      isActive(local) &&
+      isActive(pair.peer) &&
+      !terms.isLinked &&
+      pair.course.reason(clock.monotonic(), terms) === 'better'
+    );
   }
 
   const publish = (): void =>
@@ -135,11 +141,9 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
       void planes.hasFlows(peer).then((has) => has && course.carry(clock.monotonic()));
     }
     const reason = course.reason(now, sight);
-    show(
-      pair,
-      reason === 'better' && sight.isLinked && planes.isAvoided(peer) ? 'recovering' : reason,
-      sight,
-    );
+    const isAvoided = reason === 'better' && sight.isLinked && planes.isAvoided(peer);
+    if (isActive(local) && isActive(peer)) show(pair, isAvoided ? 'recovering' : reason, sight);
+    else pair.shown = undefined;
     if (!sight.isLinked && course.isOver(now)) pairs.delete(peer);
   }
 
@@ -188,7 +192,7 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
     held: () => held().map(({ peer }) => peer),
     noteTraffic(site) {
       const [peer] = gatewaysOf(views, site as SiteId);
-      if (!isRunning || peer === undefined || isStandby()) return;
+      if (!isRunning || peer === undefined || isStandby() || !isActive(local)) return;
       const { isLinked, ban } = termsOf({ peer, site: site as SiteId });
       if (ban !== undefined && !isLinked) return;
       const isNew = !pairs.has(peer);
