@@ -1,7 +1,8 @@
 /** Each case has its own lab. `DIRECT_CASES=ordinary-random,lossy` runs only these. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
-import { changeAddress } from '../../../ops/lab/routers.ts';
+import { changeAddress, forgetMappings } from '../../../ops/lab/routers.ts';
+import { eventually } from '../scenes/cluster.ts';
 import { createBranches, DIRECT_MS, FORMING_SECONDS, now } from './direct.ts';
 
 const ORDINARY = { a: 'ordinary', b: 'ordinary' } as const;
@@ -94,6 +95,39 @@ const CASES: Record<string, (t: Test) => Promise<void>> = {
     const failed = client.record('session').filter(({ ms }) => ms === Infinity);
     t.strictSame(failed, [], 'the connection survives, and its bytes are intact');
     s.findsNoPlaintext();
+  },
+
+  async cut(t) {
+    const s = await createBranches(t, ORDINARY);
+    if (!(await s.probe('a', 'b').turnsDirect('traffic is direct'))) return;
+    const client = s.probe('a', 'b', ['session']);
+    await client.turnsDirect('a connection opens on the path');
+    await s.setBetween('cut');
+    const cutAt = now();
+    await eventually(
+      'the connection ends',
+      async () => client.record('session').at(-1).ms === Infinity,
+      60_000,
+    );
+    t.ok(now() - cutAt < 29, `it is reset after ${(now() - cutAt).toFixed(1)} s, before the client gives up`);
+    const { stdout } = await s.arctic('hq', 'history', '--since', '1m');
+    t.notMatch(stdout, /unreachable/, 'no site was unreachable');
+    s.findsNoPlaintext();
+  },
+
+  async 'second-link'(t) {
+    const s = await createBranches(t, ORDINARY, '--direct-paths', 'off');
+    const client = s.probe('a', 'b', ['ping']);
+    await s.command('sites', 'link', 'a', 'b');
+    await client.turnsDirect('a link needs no setting', now(), 2 * FORMING_SECONDS);
+    await s.command('sites', 'unlink', 'a', 'b');
+    await forgetMappings(s.lab, 'a');
+    await client.staysOnHub('the hub carries the traffic again', 5);
+    const since = now();
+    await s.command('sites', 'link', 'a', 'b');
+    await client.turnsDirect('the link returns', now(), 2 * FORMING_SECONDS);
+    const lost = client.record('ping', since).filter(({ ms }) => ms === Infinity);
+    t.strictSame(lost, [], 'no packet takes it too early');
   },
 
   async restarts(t) {
