@@ -34,8 +34,11 @@ export function hubOf(
 ): TproxyHub | undefined {
   const exitOf = new Map<ServiceId, PeerId>(entries.map(({ service_id, peer_id }) => [service_id, peer_id]));
   const services = new Map(firewall.services.map((service) => [service.service_id, service]));
-  const leadsElsewhere = (peer: PeerId) => [...services.keys()].some((id) => exitOf.get(id) !== peer);
-  if (!exits.some(({ peer_id }) => leadsElsewhere(peer_id))) return undefined;
+  // A direct path carries only the traffic of its two sites, so it makes no hub.
+  const direct = new Set(entries.flatMap(({ service_id, counts_for }) => (counts_for ? service_id : [])));
+  const leadsElsewhere = (peer: PeerId) =>
+    services.keys().some((id) => !direct.has(id) && exitOf.get(id) !== peer);
+  if (!exits.some(({ peer_id, counts_for }) => !counts_for && leadsElsewhere(peer_id))) return undefined;
 
   const keeping = new Set(
     entries.flatMap(({ service_id, kept_sources }) => (kept_sources ? service_id : [])),

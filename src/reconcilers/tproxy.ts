@@ -173,13 +173,13 @@ const compareDigests = (item: string, desired: Digested, observed: Digested) =>
 const isSameExit = (a: TproxyExit, b: TproxyExit): boolean =>
   isSameRoutes(a.allowed, b.allowed) && describeService(a) === describeService(b);
 
-/** With forward rules, a trial SYN needs the tunnel's device and rules for its route. */
+/** With forward rules, a trial SYN needs the tunnel's device and rules for its route. A direct path is offered only once it has them. */
 function changesTrials(before: TproxyConfig, after: TproxyConfig): boolean {
   const known = new Map(before.exits.map((one) => [one.serviceId, one]));
   return after.exits.some((one) => {
     const last = known.get(one.serviceId);
     const isSame = last !== undefined && (last === one || isSameExit(last, one));
-    return one.filtered && (!isSame || before.hub?.digest !== after.hub?.digest);
+    return one.filtered && !one.countsFor && (!isSame || before.hub?.digest !== after.hub?.digest);
   });
 }
 

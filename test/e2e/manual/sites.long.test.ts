@@ -105,7 +105,7 @@ t.test('tune and limit a branch', LIMIT, async (t) => {
 });
 
 t.test('survive the head office', LIMIT, async (t) => {
-  await follow('sites.md', 'Link two branches');
+  await follow('direct-paths.md', 'Link two branches');
   await follow('sites.md', 'Add a standby hub');
   await reaches('10.91.5.2');
   await eventually('paris has the standby', async () =>
