@@ -34,11 +34,12 @@ export function wireDirectPaths(
 
   const tunnelTo: Planes['tunnelTo'] = (peer) => {
     readTunnels();
-    const { phase, quality, endpoint, heardAgoMs } = tunnel.statsOf(peer) ?? {};
+    const { phase, quality, endpoint, heardAgoMs, lost = 0 } = tunnel.statsOf(peer) ?? {};
     return {
       quality: phase === 'up' ? quality : undefined,
       at: endpoint && !tunnel.isOverLink(peer) ? splitAddress(endpoint) : undefined,
       heardAgoMs: heardAgoMs ?? Number.POSITIVE_INFINITY,
+      gaps: lost,
     };
   };
 

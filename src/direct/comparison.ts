@@ -12,7 +12,7 @@ const LOSS_MS = 1_000;
 /** The direct path spares the hub, so it is left only if it costs this time and this part more, throughout the third time. */
 const MARGIN_MS = 15;
 const MARGIN = 0.2;
-const WORSE_MS = 3_000;
+const WORSE_MS = 2_000;
 /** It returns once it has been within a third of that margin for so long. Each departure doubles the time, until a long stay. */
 const PROOF_MS = 5_000;
 const MAX_PROOF_MS = 320_000;

@@ -18,6 +18,7 @@ export interface Planes {
     readonly quality: Quality | undefined;
     readonly at: Address | undefined;
     readonly heardAgoMs: number;
+    readonly gaps: number;
   };
   /** KCP or TCP is up. */
   carriesTcp(peer: PeerId): boolean;

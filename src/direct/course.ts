@@ -17,6 +17,7 @@ const LINGER_MS = 30_000;
 const DEMAND_MS = 12_000;
 /** A little less than the second between two looks. */
 const ECHO_MS = 900;
+const LOSSY_ECHOES_MS = [0, 200, 400, 600, 800];
 /** A busy pair repeats its offers. They keep the path at an end that has no traffic on it, and renew the hub's figures. */
 const REFRESH_MS = 60_000;
 /** After a failed meeting, doubling. */
@@ -43,6 +44,8 @@ export interface Sight {
   readonly direct: Quality | undefined;
   /** Since the tunnel last heard the peer. */
   readonly heardAgoMs: number;
+  /** The count of the peer's datagrams that did not come. */
+  readonly gaps: number;
   readonly carriesTcp: boolean;
   readonly hub: Quality | undefined;
 }
@@ -58,6 +61,7 @@ export class Course {
   #beganAt = NEVER;
   #offeredAt = NEVER;
   #echoedAt = NEVER;
+  #gaps = 0;
   /** The peer's last offer, or the last payload on the path. */
   #confirmedAt = NEVER;
   #isAnswered = false;
@@ -91,11 +95,12 @@ export class Course {
     return !this.isHeld && now - this.#activeAt >= QUIET_MS && now >= this.#retryAt;
   }
 
-  /** A path with traffic gets further echoes. The tunnel's own are too few to measure its loss. */
-  takeEcho(now: number): boolean {
-    const isDue = this.phase === 'open' && now - this.#usedAt < DEMAND_MS && now - this.#echoedAt >= ECHO_MS;
-    if (isDue) this.#echoedAt = now;
-    return isDue;
+  /** The delays of further echoes, because the tunnel's own are too few to measure a loss. A path in use that loses some gets more. */
+  takeEchoes(now: number, { direct, gaps }: Sight): readonly number[] {
+    if (this.phase !== 'open' || now - this.#usedAt >= DEMAND_MS || now - this.#echoedAt < ECHO_MS) return [];
+    const loses = gaps !== this.#gaps || (direct?.loss ?? 0) > 0;
+    [this.#echoedAt, this.#gaps] = [now, gaps];
+    return loses && !this.#comparison.objection ? LOSSY_ECHOES_MS : [0];
   }
 
   /** Whether this end should begin a meeting now, or repeat its offer. */

@@ -78,12 +78,19 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
   }
 
   function sightOf(pair: Pair, hub: PeerId | undefined): Sight {
-    const { quality: direct, heardAgoMs } = planes.tunnelTo(pair.peer);
+    const { quality: direct, heardAgoMs, gaps } = planes.tunnelTo(pair.peer);
     const near = hub && hub !== pair.peer ? planes.tunnelTo(hub).quality : undefined;
     // Until the hub has told the far half, only loss can speak against the path.
     const { rtt_ms: rttMs = direct?.rttMs ?? 0, loss = 0 } = pair.search.introduction?.seen ?? {};
     const carriesTcp = planes.carriesTcp(pair.peer);
-    return { ...termsOf(pair), direct, heardAgoMs, carriesTcp, hub: near && inSeries(near, { rttMs, loss }) };
+    return {
+      ...termsOf(pair),
+      direct,
+      heardAgoMs,
+      gaps,
+      carriesTcp,
+      hub: near && inSeries(near, { rttMs, loss }),
+    };
   }
 
   function isChosen(pair: Pair): boolean {
@@ -135,7 +142,7 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
       course.phase === 'closed' ? begin(pair, hub) : void offer(pair, hub, false);
     if (hub && course.phase === 'open') search.keepSession(now, hub);
     if (search.look(now)) deps.changed();
-    if (course.takeEcho(now)) planes.echo(peer);
+    for (const ms of course.takeEchoes(now, sight)) clock.after(ms, () => planes.echo(peer));
     if (course.isHeld && now - pair.flowsAskedAt >= FLOWS_MS) {
       pair.flowsAskedAt = now;
       void planes.hasFlows(peer).then((has) => has && course.carry(clock.monotonic()));

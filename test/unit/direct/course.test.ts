@@ -6,7 +6,7 @@ import { Course, type Sight } from '../../../src/direct/course.ts';
 const HUB = { rttMs: 180, loss: 0 };
 const NONE: Sight = {
   ...{ isLinked: false, ban: undefined, direct: undefined },
-  ...{ heardAgoMs: Infinity, carriesTcp: false, hub: HUB },
+  ...{ heardAgoMs: Infinity, gaps: 0, carriesTcp: false, hub: HUB },
 };
 const WORKS: Sight = { ...NONE, direct: { rttMs: 2, loss: 0 }, heardAgoMs: 0, carriesTcp: true };
 
