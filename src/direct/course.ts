@@ -9,7 +9,7 @@
 import type { WayReason } from '../vocabulary/direct-paths.ts';
 import { Comparison, type Quality } from './comparison.ts';
 
-/** A meeting that has not opened the path by then has failed. The slowest line that Arctic supports needs about this long. */
+/** A meeting that has not opened the path by then has failed. */
 const MEETING_MS = 15_000;
 const QUIET_MS = 180_000;
 const LINGER_MS = 30_000;
