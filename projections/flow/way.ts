@@ -2,7 +2,7 @@
 import type { PeerId } from '../../src/vocabulary/brand.ts';
 import type { SiteWay } from '../../src/vocabulary/direct-paths.ts';
 import type { Lookup, Question } from '../lookup.ts';
-import { areBranches, whyNoPath } from '../sites/direct.ts';
+import { areBranches, gatewaysOf, whyNoPath } from '../sites/direct.ts';
 import type { SiteView, Views } from '../views.ts';
 import { siteAt } from './entry.ts';
 
@@ -21,7 +21,7 @@ export function branchFlowOf(
 ): BranchFlow | undefined {
   const connection = winner && views.connections().byId.get(winner.service.id);
   const far = connection && siteAt(views, destination);
-  const gateway = far?.gateways.find((id) => views.peers.get(id)?.is_active_gateway) ?? far?.gateways[0];
+  const [gateway] = gatewaysOf(views, far?.id);
   if (!connection || !far || !gateway || !areBranches(views, entry, gateway)) return undefined;
   return {
     far,
