@@ -122,7 +122,14 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
     }
   }
 
+  /** A search is recorded only if it ends the use of a path. Otherwise the history would count that path as still in use. */
+  function record({ site, peer, shown }: Pair, reason: WayReason): void {
+    if (reason !== shown?.reason && (reason !== 'searching' || shown?.reason === 'better') && !isStandby())
+      deps.record([{ type: 'site.way_changed', entity: site, data: { peer_id: peer, reason } }]);
+  }
+
   function show(pair: Pair, reason: WayReason, { direct, hub }: Sight): void {
+    record(pair, reason);
     const since = pair.shown?.reason === reason ? pair.shown.since : undefined;
     pair.shown = {
       ...{ site_id: pair.site, peer_id: pair.peer, reason, since: since ?? isoTime(clock.now()) },
@@ -130,8 +137,6 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
       loss: direct?.loss ?? null,
       hub_rtt_ms: (pair.search.introduction?.seen && hub?.rttMs) ?? null,
     };
-    if (since === undefined && reason !== 'searching' && !isStandby())
-      deps.record([{ type: 'site.way_changed', entity: pair.site, data: { peer_id: pair.peer, reason } }]);
   }
 
   function lookAt(pair: Pair, now: number, hub: PeerId | undefined): void {
@@ -150,7 +155,6 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
     const reason = course.reason(now, sight);
     const isAvoided = reason === 'better' && sight.isLinked && planes.isAvoided(peer);
     if (isActive(local) && isActive(peer)) show(pair, isAvoided ? 'recovering' : reason, sight);
-    else pair.shown = undefined;
     if (!sight.isLinked && course.isOver(now)) pairs.delete(peer);
   }
 
@@ -158,10 +162,15 @@ export function createDirectPaths(deps: DirectPathsDeps): DirectPaths {
     const hub = hubsOf(views.sites().layout)
       .flatMap((site) => gatewaysOf(views, site))
       .find((peer) => peer === local || planes.tunnelTo(peer).quality !== undefined);
-    for (const pair of pairs.values())
-      if (areBranches(views, local, pair.peer) && siteOf(pair.peer) === pair.site)
-        lookAt(pair, clock.monotonic(), hub);
-      else pairs.delete(pair.peer);
+    // The last record about a site counts, so a former gateway's way ends before its successor's begins.
+    for (const pair of pairs.values()) {
+      const exists = areBranches(views, local, pair.peer) && siteOf(pair.peer) === pair.site;
+      if (exists && isActive(local) && isActive(pair.peer)) continue;
+      record(pair, 'searching');
+      pair.shown = undefined;
+      if (!exists) pairs.delete(pair.peer);
+    }
+    for (const pair of pairs.values()) lookAt(pair, clock.monotonic(), hub);
     publish();
     pace();
   }
