@@ -104,6 +104,7 @@ const SLOW = [
   'unit/api/timeline',
   'unit/cli/audit-bundle',
   'unit/cli/audit-released',
+  'unit/cli/direct-history',
   'unit/cli/dry-run',
   'unit/cli/outcomes',
   'unit/cli/questions',

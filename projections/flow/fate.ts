@@ -1,7 +1,7 @@
 /** Decides from the configuration whether one flow reaches its server, for `which`. Pure. */
 
 import type { Work } from '../../src/scheduling/slices.ts';
-import type { Cidr, PeerId, ServiceId } from '../../src/vocabulary/brand.ts';
+import type { Cidr, PeerId, ServiceId, SiteId } from '../../src/vocabulary/brand.ts';
 import type { Direction } from '../../src/vocabulary/closed-gateway.ts';
 import { imageOf } from '../../src/vocabulary/net/mapping.ts';
 import { isWithin } from '../../src/vocabulary/net/route-choice.ts';
@@ -36,6 +36,8 @@ export interface FlowFate {
     readonly directions: readonly Direction[];
     readonly lacking: string;
   }[];
+  /** Set if the table of sites routes an allowed flow. The second group of `needs` then has the gateways of this site. */
+  readonly farSite?: SiteId;
   /** An allowed flow needs each of these services too. */
   readonly services?: readonly ServiceId[];
   /** Of an allowed flow: it leaves unencrypted while its exits are down. */
@@ -180,6 +182,7 @@ function fateBy(
       ...(far ? [need(inUseFirst(far.gateways), () => 'inward')] : []),
       need(exits, (id) => (far && !far.gateways.includes(id) ? 'transit' : 'inward')),
     ],
+    ...(far && { farSite: far.id }),
     services: [service.id, ...(onward ? [onward.service.id] : [])],
     bypasses: service.on_failure === 'direct',
   };

@@ -10,6 +10,8 @@ export interface HostState extends Stretch {
   readonly state: Exclude<State, 'available'>;
   /** `lan`: it could not deliver to its LAN, or its firewall passed no client. */
   readonly cause?: 'unheard' | 'lan';
+  /** Only the silence of its links shows this, and a direct path does not count as a link. */
+  readonly isSilence?: true;
 }
 
 /** Milliseconds in each state, and the number of outages. */

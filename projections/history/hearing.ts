@@ -169,7 +169,7 @@ export function hostStates(roster: Roster, accounts: readonly Account[]): (id: s
         return [
           ...as('possibly_down', 'unheard', stop ? [] : [{ from, until: start }]),
           ...as('down', 'unheard', [{ from: start, until: outage.until }]),
-        ];
+        ].map((one): HostState => ({ ...one, isSilence: true }));
       }),
     ].filter(lasts);
   });

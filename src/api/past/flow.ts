@@ -4,18 +4,22 @@ import { isExplanation } from '../../../events/explanation.ts';
 import { entryOf } from '../../../projections/flow/entry.ts';
 import { type FlowFate, fateOf, NO_FACTS } from '../../../projections/flow/fate.ts';
 import { type Edge, flowPeriods, type Outage } from '../../../projections/flow/periods.ts';
+import { pointOf } from '../../../projections/history/episodes.ts';
 import { hostStates } from '../../../projections/history/hearing.ts';
 import { changeOf } from '../../../projections/history/outline.ts';
 import { statesOver } from '../../../projections/history/states.ts';
 import { stretchOf } from '../../../projections/history/stretches.ts';
+import { type DirectTime, directTimesIn } from '../../../projections/history/ways.ts';
 import type { Question } from '../../../projections/lookup.ts';
 import { storyOf } from '../../../projections/verdict/merge.ts';
 import { inSlices } from '../../scheduling/slices.ts';
 import { closedDirections } from '../../vocabulary/closed-gateway.ts';
 import { problemOf } from '../../vocabulary/problems.ts';
 import { isoTime } from '../../vocabulary/time/hlc.ts';
+import type { Span } from '../../vocabulary/time/moment.ts';
 import { type ClusterQuestion, collectPast, sitesOf } from './cluster.ts';
 import type { PastContext } from './context.ts';
+import { askMember } from './members.ts';
 
 export interface FlowQuestion extends Pick<ClusterQuestion, 'since' | 'until' | 'recovered'> {
   readonly traffic: Question;
@@ -32,6 +36,26 @@ function causesIn(events: readonly StoredEvent[], before: FlowFate | undefined, 
   const causes = changes.filter(({ entity }) => deciding.has(entity));
   const others = changes.filter(({ entity }) => !/^(rule|rte)_/.test(entity));
   return causes.length + others.length > 0 ? [...causes, ...others] : changes;
+}
+
+/** From the record of each gateway at which the flow may have entered. */
+async function directTimesOf(past: PastContext, fates: readonly FlowFate[], span: Span) {
+  const asked = new Map<string, Set<string>>();
+  for (const { farSite, needs } of fates)
+    if (farSite)
+      for (const entry of needs[0]?.gateways ?? []) asked.getOrInsert(entry, new Set()).add(farSite);
+  const times: (readonly DirectTime[])[] = [];
+  for (const [entry, sites] of asked)
+    for (const site of sites) {
+      const found = await askMember(past, entry, { from: span.first, until: span.last }, ({ log }) =>
+        inSlices(
+          directTimesIn(log, site, pointOf(log, span, 'first'), pointOf(log, span, 'last')),
+          past.history.signal,
+        ),
+      );
+      if (typeof found !== 'string') times.push(found);
+    }
+  return times.flat();
 }
 
 export async function periodsOfFlow(past: PastContext, { traffic, masqueraded, ...range }: FlowQuestion) {
@@ -64,8 +88,8 @@ export async function periodsOfFlow(past: PastContext, { traffic, masqueraded, .
   const statesOf = hostStates(roster, accounts);
   const outages: readonly Outage[] = [
     ...[...gateways].flatMap((id) =>
-      statesOf(id).flatMap(({ state, cause, from, until: end }) =>
-        state !== 'unknown' && cause !== 'lan' ? { ids: [id], from, until: end } : [],
+      statesOf(id).flatMap(({ state, cause, from, until: end, isSilence = false }) =>
+        state !== 'unknown' && cause !== 'lan' ? { ids: [id], from, until: end, isSilence } : [],
       ),
     ),
     ...accounts.flatMap(({ peer_id, conditions }) =>
@@ -80,10 +104,16 @@ export async function periodsOfFlow(past: PastContext, { traffic, masqueraded, .
         !partial && (fate === 'refused' || fate === 'direct') ? id : [],
       ),
       text: one.summary,
+      hosts: problemOf(one.cause).fault === 'outage' ? [] : one.site_ids,
       ...stretchOf(one),
     })),
   ];
-  return { all: flowPeriods(edges, outages, span.last), collected, gateways, isWhole };
+  const direct = await directTimesOf(
+    past,
+    edges.map(({ fate }) => fate),
+    span,
+  );
+  return { all: flowPeriods(edges, outages, span.last, direct), collected, gateways, isWhole };
 }
 
 export async function flowHistory(past: PastContext, question: FlowQuestion) {

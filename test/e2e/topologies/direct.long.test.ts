@@ -141,10 +141,22 @@ const CASES: Record<string, (t: Test) => Promise<void>> = {
       await client.next('session', 10, now());
       await others.turnsDirect(`the path returns after a restart of ${site}`, now(), 3 * FORMING_SECONDS);
     }
+    const since = new Date().toISOString();
     await s.lab.restartAgent('hq', async () => {
       await sleep(FORMING_SECONDS * 1_000);
       await others.turnsDirect('it needs no hub', now(), 2);
     });
+    const wasDown = async (asked: string, to: string) => {
+      const query = new URLSearchParams({ address: s.lanOf(to).address, from: s.lanOf('a').address, since });
+      const { periods } = await s.call(asked, 'GET', `/v1/history/flow?${query}`);
+      return periods.some(({ outcome }) => outcome === 'down');
+    };
+    t.strictSame(
+      [await wasDown('a', 'hq'), await wasDown('a', 'b')],
+      [true, false],
+      'only a flow to the hub was down',
+    );
+    await eventually("the hub's copy of the record agrees", async () => !(await wasDown('hq', 'b')), 60_000);
     const failed = client.record('session').filter(({ ms }) => ms === Infinity);
     t.strictSame(failed, [], 'the connection survives all three');
     s.findsNoPlaintext();
