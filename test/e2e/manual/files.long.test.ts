@@ -65,10 +65,12 @@ execFileSync(
 );
 
 const python = `PYTHONPATH=${debian}/usr/lib/python3/dist-packages /usr/bin/python3 -B ${debian}/usr/bin`;
-/** An excerpt of cluster.yaml gets the peers that it names. */
+/** An excerpt of cluster.yaml gets the peers that it names, and may continue the list of sites. */
 const CLUSTER = `version: v1
 peers: [{ name: hq, address: 192.0.2.1:8080 }, { name: rome, address: 192.0.2.2:8080 }]
-sites: [{ name: hq, hub: true, networks: [10.0.0.0/24] }, { name: rome, networks: [10.2.0.0/24] }]
+sites:
+  - { name: hq, hub: true, networks: [10.0.0.0/24] }
+  - { name: rome, networks: [10.2.0.0/24] }
 `;
 
 /** For each language of a block: the whole file, and a script that loads it from `$1`. */
