@@ -13,9 +13,12 @@ import { keptSourcesAt } from '../desired/kept-sources.ts';
 import { hostCidr, type LocalNetwork } from '../desired/local-networks.ts';
 import { exitsOf } from '../desired/relevant.ts';
 import { type Lookup, lookUpRoute, type Question } from '../lookup.ts';
+import { gatewaysOf } from '../sites/direct.ts';
 import { mappingsOf } from '../sites/mappings.ts';
+import { connectionOf } from '../sites/stored-connections.ts';
 import type { Views } from '../views.ts';
 import { siteAt } from './entry.ts';
+import { sameSubnetText } from './same-subnet.ts';
 
 /** What only the entry knows about itself. */
 export interface EntryFacts {
@@ -36,7 +39,7 @@ export interface FlowFate {
     readonly directions: readonly Direction[];
     readonly lacking: string;
   }[];
-  /** Set if the table of sites routes an allowed flow. The second group of `needs` then has the gateways of this site. */
+  /** Set if a connection takes an allowed flow to a site. The second group of `needs` then has the gateways of this site. */
   readonly farSite?: SiteId;
   /** An allowed flow needs each of these services too. */
   readonly services?: readonly ServiceId[];
@@ -159,18 +162,21 @@ function fateBy(
   }
 
   // Every exit of a connection carries the traffic on to the far site. Only the last one may be that site itself.
-  const far = route.is_derived && route.dest_site_id != null ? siteAt(views, traffic.destination) : undefined;
+  const far =
+    route.dest_site_id != null && connectionOf(views, service)
+      ? siteAt(views, traffic.destination)
+      : undefined;
   if (far?.gateways.length === 0)
     return { outcome: 'down', text: `rejected: site ${far.name} has no gateway`, needs: [] };
   const own = views.sites().get(views.peers.get(entry)?.site_id);
+  const dropped = own && far && via === undefined && sameSubnetText(own, far, traffic);
+  if (dropped) return denied(dropped);
   const rule = access?.rule?.id;
   const hasOneHub = new Set(exits.map((id) => views.peers.get(id)?.site_id)).size === 1;
   const onward =
     far &&
     hasOneHub &&
     [...views.connections().byId.values()].find((one) => one.entry === exit && one.to === far.id);
-  const isActive = (id: PeerId): number => Number(views.peers.get(id)?.is_active_gateway === true);
-  const inUseFirst = (gateways: readonly PeerId[]) => gateways.toSorted((a, b) => isActive(b) - isActive(a));
   const need = (gateways: readonly PeerId[], directionAt: (gateway: PeerId) => Direction) => ({
     ...{ gateways, directions: gateways.map(directionAt), lacking: unreachableText(views, gateways) },
   });
@@ -178,8 +184,10 @@ function fateBy(
     outcome: 'allowed',
     text: `allowed${rule == null ? '' : ` by access rule ${rule}`}`,
     needs: [
-      need(inUseFirst((service.connects && own?.gateways) || [entry]), () => (via ? 'transit' : 'outward')),
-      ...(far ? [need(inUseFirst(far.gateways), () => 'inward')] : []),
+      need(service.connects && own ? gatewaysOf(views, own.id) : [entry], () =>
+        via ? 'transit' : 'outward',
+      ),
+      ...(far ? [need(gatewaysOf(views, far.id), () => 'inward')] : []),
       need(exits, (id) => (far && !far.gateways.includes(id) ? 'transit' : 'inward')),
     ],
     ...(far && { farSite: far.id }),
