@@ -201,6 +201,8 @@ export interface GuardedNetworks {
   readonly remote?: readonly Cidr[];
   /** On a gateway: the networks of its site. */
   readonly site?: readonly Cidr[];
+  /** The networks that have left its site, and that the other sites block. */
+  readonly former?: readonly Cidr[];
   readonly bypasses?: readonly Bypass[];
 }
 

@@ -58,12 +58,14 @@ export function guardedNetworks(views: Views, relevant: Relevant, exit: PeerId):
   const whole = networksOf(shown.filter(({ isNarrow }) => !isNarrow));
   const remote = whole.length === 0 ? [] : remoteNetworks(views, relevant, whole, local);
   const bypasses = bypassesOf(views, relevant, exit, { clients, servers, remote });
+  const former = views.sites().blocked.flatMap((one) => (one.site_id === site_id ? one.cidr : []));
   return {
     clients: clients.filter(isRemote).sort(),
     servers,
     ...(keeping.some((one) => namedExits(one).length > 1) && { has_other_exits: true }),
     ...(remote.length > 0 && { remote }),
     ...(site_id !== undefined && { site: client_networks as readonly Cidr[] }),
+    ...(former.length > 0 && { former }),
     ...(bypasses.length > 0 && { bypasses }),
   };
 }

@@ -1,12 +1,15 @@
 /** Adjusts the configured state to the circumstances of this host. Pure. */
 
 import type {
+  DefaultRoutes,
   DesiredName,
   DesiredServices,
   DesiredTproxyService,
+  GuardedNetworks,
   InnerNetwork,
   Protection,
 } from '../../projections/desired/contract.ts';
+import { isDefault } from '../../projections/desired/site-networks.ts';
 import type { Cidr, PeerId } from '../vocabulary/brand.ts';
 import { networkIndex } from '../vocabulary/net/network-index.ts';
 import { isWithin } from '../vocabulary/net/route-choice.ts';
@@ -60,14 +63,32 @@ function siteNetworks(site: readonly Cidr[], all: Circumstances['inner']): reado
   });
 }
 
+/** The far end of a running flow goes on replying to a network that has left this site, and this host may have no route to it any more. */
+function formerNetworks(
+  { former = [], site = [], servers }: GuardedNetworks,
+  defaults: DefaultRoutes,
+): readonly InnerNetwork[] {
+  const served = [...defaults.routed, ...site, ...servers.map(({ cidr }) => cidr)].filter(
+    (one) => !isDefault(one),
+  );
+  return former.flatMap((cidr) => {
+    if (served.some((one) => isWithin(cidr, one))) return [];
+    const routed = served.filter((one) => isWithin(one, cidr));
+    return { cidr, outer: defaults.interfaces, routed, behind: 'assumed' } as const;
+  });
+}
+
 /** Also takes a client network off the declared ones if it contains a LAN of this host, whose own traffic must pass. */
-function withInner(firewall: DesiredServices['firewall'], all: Circumstances['inner']) {
+function withInner(firewall: DesiredServices['firewall'], { inner: all, protection }: Circumstances) {
   const { guarded_exit, guarded_peers, guarded_networks: declared } = firewall;
   const ofSite = siteNetworks(declared?.site ?? [], all);
   const inner = all.filter(({ cidr, outside }) => !outside && !ofSite.some((one) => one.cidr === cidr));
   const outside = declared && all.find((one) => one.outside);
   const withUplinks = outside ? { ...firewall, uplinks: outside.outer } : firewall;
-  const inner_networks = [...inner, ...ofSite]
+  const former = (declared && protection ? formerNetworks(declared, protection.defaults) : []).filter(
+    ({ cidr }) => !inner.some((one) => one.cidr === cidr),
+  );
+  const inner_networks = [...inner, ...ofSite, ...former]
     .filter(({ behind }) => behind !== 'assumed' || guarded_exit)
     .map(({ cidr, outer, routed, behind }) => ({ cidr, outer, routed, ...(behind && { behind }) }));
   if (!(guarded_exit || guarded_peers) || inner_networks.length === 0) return withUplinks;
@@ -91,10 +112,10 @@ export const ADJUST: {
   interfaces: (configured, { stopped }) => (stopped ? [] : configured('interfaces')),
 
   firewall(configured, now) {
-    const { stopped, detours, inner, protection, uplinks: interfaces = [] } = now;
+    const { stopped, detours, protection, uplinks: interfaces = [] } = now;
     const { access } = configured('firewall');
     const firewall = {
-      ...withInner(configured('firewall'), inner),
+      ...withInner(configured('firewall'), now),
       ...(protection && { protection }),
       ...(access?.uplink && { access: { ...access, uplink: { ...access.uplink, interfaces } } }),
     };
