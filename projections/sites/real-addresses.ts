@@ -1,6 +1,6 @@
 /** Rules and routes never meet the real addresses of a mapped network. This finds the seen addresses that they must name instead. Pure. */
 import type { Cidr } from '../../src/vocabulary/brand.ts';
-import { imageOf } from '../../src/vocabulary/net/mapping.ts';
+import { imageOf, type Mapping } from '../../src/vocabulary/net/mapping.ts';
 import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { endText } from '../../src/vocabulary/text/access-text.ts';
 import { memoEach } from '../desired/memo.ts';
@@ -33,6 +33,23 @@ export function seenInstead(sites: readonly Site[], cidr: string): readonly Seen
     const image = imageOf(cidr, real, seen);
     return image ? { site, cidr: image } : [];
   });
+}
+
+/** A network that is not mapped is seen under its real prefix. */
+function firstPrefixes(site: Site): readonly Mapping[] {
+  const mappings = mappingsOf(site);
+  return (site.networks as readonly Cidr[]).flatMap((cidr) => {
+    const mapping = mappings.find(({ seen }) => seen === cidr);
+    return mapping?.isSecond ? [] : (mapping ?? { real: cidr, seen: cidr });
+  });
+}
+
+/** The addresses under which the other sites see a site's hosts in `cidr` after a change of that site. */
+export function seenAfter(before: Site, after: Site, cidr: string): readonly Cidr[] {
+  const reals = firstPrefixes(before).flatMap(({ real, seen }) => imageOf(cidr, seen, real) ?? []);
+  return firstPrefixes(after).flatMap(({ real, seen }) =>
+    reals.flatMap((one) => imageOf(one, real, seen) ?? []),
+  );
 }
 
 /** `10.201.1.20 for shop1, or 10.201.3.20 for shop3`. */

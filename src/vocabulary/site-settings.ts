@@ -55,7 +55,7 @@ const ADDED = {
     default: [],
     placeholder: 'NAME=CIDR,...',
     title: 'Groups',
-    help: "Names for networks of the site, which access rules can use, such as tills=10.1.5.0/24; '' for none.",
+    help: "Names for networks of the site, which access rules can use, such as tills=10.1.5.0/24. Replaces all of the site's groups; '' for none.",
     since: '2.0.0',
   },
   counts_as: {

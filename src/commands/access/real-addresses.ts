@@ -1,14 +1,16 @@
 /** Refuses an access rule for the real address of a mapped network, because it would match nothing and the operator would believe that it holds. */
-import { seenInstead, seenText } from '../../../projections/sites/real-addresses.ts';
+import { seenAfter, seenInstead, seenText } from '../../../projections/sites/real-addresses.ts';
 import type { SitesView, Views } from '../../../projections/views.ts';
 import type { AccessEnd } from '../../vocabulary/access.ts';
-import { overlaps } from '../../vocabulary/net/route-choice.ts';
+import { isWithin, overlaps } from '../../vocabulary/net/route-choice.ts';
 import { endText } from '../../vocabulary/text/access-text.ts';
 import { invalid } from '../sites/lookup.ts';
 
+const networksIn = (side: readonly AccessEnd[]) => side.filter((end) => end.includes('/'));
+
 /** A side that also names a seen address is meant as it is, such as the list of all private ranges. */
 function realEndsIn({ all }: SitesView, side: readonly AccessEnd[]) {
-  const networks = side.filter((end) => end.includes('/'));
+  const networks = networksIn(side);
   return networks.flatMap((end) => {
     const seen = seenInstead(all, end);
     const isMeant = seen.some(({ cidr }) => networks.some((one) => overlaps(one, cidr)));
@@ -25,18 +27,24 @@ export function requireSeenEnds(sites: SitesView, side: readonly AccessEnd[], po
   );
 }
 
-/** A new mapping must not take a host out of the rules that name its address. */
+/** A change of a mapping must not take a host out of the rules that name its address. */
 export function requireRulesSurvive(before: SitesView, after: Pick<Views, 'sites' | 'accessRules'>): void {
   const sites = after.sites();
   if (sites === before) return;
-  for (const { id, from, to } of after.accessRules())
-    for (const side of [from, to]) {
-      const real = realEndsIn(sites, side).find(({ end }) => seenInstead(before.all, end).length === 0);
-      if (real === undefined) continue;
-      throw invalid(
-        '/networks',
-        `access rule ${id} would no longer match ${endText(real.end)}, because rules know a mapped network only by its seen prefix. Nothing was changed. ` +
-          `First delete the rule, or replace it with one that also names ${seenText(real.seen)}.`,
-      );
-    }
+  for (const site of sites.all) {
+    const old = before.get(site.id);
+    if (old === undefined || old.mapped_networks?.join() === site.mapped_networks?.join()) continue;
+    for (const { id, from, to } of after.accessRules())
+      for (const ends of [from, to].map(networksIn))
+        for (const end of ends) {
+          const lost = seenAfter(old, site, end).filter((cidr) => !ends.some((one) => isWithin(cidr, one)));
+          if (lost.length === 0) continue;
+          const seen = seenText(lost.map((cidr) => ({ site: site.name, cidr })));
+          throw invalid(
+            '/networks',
+            `access rule ${id} would no longer match ${endText(end)}, because the other sites would see those hosts under another prefix. ` +
+              `First delete the rule, or replace it with one that also names ${seen}.`,
+          );
+        }
+  }
 }

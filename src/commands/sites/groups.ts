@@ -1,7 +1,6 @@
 /** Checks the named groups of a site's networks. */
 import { groupNames, membersAt } from '../../../projections/sites/groups.ts';
-import { hiddenNetworks } from '../../../projections/sites/mappings.ts';
-import { seenInstead } from '../../../projections/sites/real-addresses.ts';
+import { seenAfter, seenInstead } from '../../../projections/sites/real-addresses.ts';
 import type { SiteView, Views } from '../../../projections/views.ts';
 import { GROUP_NAME, isAccessGroup } from '../../vocabulary/access.ts';
 import { isWithin } from '../../vocabulary/net/route-choice.ts';
@@ -35,19 +34,24 @@ export interface GroupChange {
   readonly add_networks?: readonly string[] | undefined;
 }
 
-/** @param site as it is after the change. A network that leaves the site also leaves its groups, and one that gets mapped stays in them. */
-export function groupsAfter(
-  views: Views,
-  present: readonly string[] | undefined,
-  site: Pick<SiteView, 'name' | 'mapped_networks'> & { readonly networks: readonly string[] },
-  change: GroupChange,
-): readonly string[] {
-  const [{ networks }, sites] = [site, [site]];
-  const seenOf = (cidr: string) => seenInstead(sites, cidr)[0]?.cidr;
+type Site = Pick<SiteView, 'name' | 'mapped_networks' | 'groups'> & { readonly networks: readonly string[] };
+
+/** A host stays in its groups for as long as it is in the site, under whichever prefix. */
+function keptGroups(before: Site, after: Site): readonly string[] {
+  const groups = membersAt(before).flatMap(({ name, cidr }) => {
+    const seen = seenAfter(before, after, cidr);
+    return (seen.length === 0 || seen.includes(cidr) ? [cidr] : seen).map((one) => `${name}=${one}`);
+  });
+  return membersAt({ ...after, groups }).map(({ name, cidr }) => `${name}=${cidr}`);
+}
+
+/** @param site as it is after the change */
+export function groupsAfter(views: Views, before: Site, site: Site, change: GroupChange): readonly string[] {
+  const { networks } = site;
   const itemOf = (name: string, given: string, pointer: string): string => {
     const cidr = networkCidr(given, pointer);
     if (networks.some((one) => isWithin(cidr, one))) return `${requireName(views, name, pointer)}=${cidr}`;
-    const seen = seenOf(cidr);
+    const seen = seenInstead([site], cidr)[0]?.cidr;
     throw invalid(
       pointer,
       `${cidr} cannot be in group ${name}, because ` +
@@ -64,10 +68,7 @@ export function groupsAfter(
         `/groups/${at}`,
         `${JSON.stringify(item)} is not NAME=CIDR. Write it like tills=10.1.5.0/24.`,
       );
-    }) ??
-    membersAt({ networks: [...networks, ...hiddenNetworks(site)], groups: present }).map(
-      ({ name, cidr }) => `${name}=${seenOf(cidr) ?? cidr}`,
-    );
+    }) ?? keptGroups(before, site);
   const { as: name, networks: whole, add_networks: named = whole ?? [] } = change;
   if (name !== undefined && named.length === 0)
     throw invalid('/as', `no network was given for group ${name}. Name some with --add-networks.`);

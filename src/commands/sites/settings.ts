@@ -124,6 +124,6 @@ export function valuesAfter(
     networks,
     mapped_networks,
     local_networks: localNetworksAfter(site, [...networks, ...mapped_networks.map(realPart)], change),
-    groups: groupsAfter(views, site.groups, { name, networks, mapped_networks }, change),
+    groups: groupsAfter(views, site, { name, networks, mapped_networks }, change),
   };
 }
