@@ -132,7 +132,8 @@ export async function findSiteOutcome(
   const self = peers.find(({ is_local }) => is_local);
   const others = sites.filter((one) => one !== own);
   const isHidden = hiddenAt(own);
-  const reached = (own.is_hub || layout.branches_reach === 'all' ? others : [hub]).flatMap((one) => {
+  const allowed = own.is_hub || layout.branches_reach === 'all' ? others : [hub];
+  const reached = allowed.flatMap((one) => {
     const networks = one.networks.filter((cidr) => !isHidden(cidr));
     return networks.length === 0 && one.networks.length > 0 ? [] : { ...one, networks };
   });
@@ -166,6 +167,7 @@ export async function findSiteOutcome(
         networks,
         isUp: !own.is_hub || state === 'connected',
       })),
+      sameSubnet: allowed.flatMap((one) => (one !== hub && unaddressed(own, one).length > 0 ? one.name : [])),
       leftOut: lansOf(world, plan).filter(
         (cidr) =>
           !own.local_networks?.includes(cidr) &&

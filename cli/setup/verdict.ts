@@ -37,6 +37,8 @@ export interface OwnSite {
     readonly networks: readonly string[];
     readonly isUp: boolean;
   }[];
+  /** The branches that have kept a subnet which this site has mapped. For the hub, a condition says so. */
+  readonly sameSubnet?: readonly string[];
   /** LANs of this host that belong to no site. */
   readonly leftOut: readonly string[];
   /** Those that are left out on purpose. */
@@ -230,7 +232,7 @@ function gapsOf({
 const MAX_SITES_SHOWN = 6;
 
 function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: readonly string[]): Verdict {
-  const { name, networks, hub, reached, leftOut, local, sharedAddress } = site;
+  const { name, networks, hub, reached, sameSubnet = [], leftOut, local, sharedAddress } = site;
   const more = reached.length - MAX_SITES_SHOWN;
   const ready =
     name === hub
@@ -245,6 +247,8 @@ function siteVerdict(site: OwnSite, { service, proof, line }: Outcome, warned: r
       .slice(0, MAX_SITES_SHOWN)
       .map((one) => `- ${one.name}: ${briefly(one.networks)}${one.isUp ? '' : ' (not reachable now)'}`),
     more > 0 && `- and ${more} more: 'arctic sites list' shows them`,
+    sameSubnet.length > 0 &&
+      `It cannot reach the same subnet at ${briefly(sameSubnet)}. For that, see "second prefix" in sites.md of the manual.`,
     line?.text,
     service && `While a site is unreachable, traffic to it ${whileDown(service.onFailure)}.`,
     sharedAddress &&

@@ -26,6 +26,7 @@ import { type Routing, routingOf } from '../effect/routing.ts';
 import { tableOf, unclaimed } from '../effect/rules.ts';
 import { Fold } from '../fold.ts';
 import { blockOf } from '../sites/blocked.ts';
+import { mappingsOf } from '../sites/mappings.ts';
 import type { AuditedPeriod } from './audited-period.ts';
 import { servicePages } from './service-events.ts';
 import { type Loss, withoutTypos } from './typos.ts';
@@ -311,6 +312,12 @@ export function* exposuresOf(
     }
   }
 
+  /** No host has such an address, so no client sent to it before it had a route. */
+  function isSeenPrefix({ box }: Region): boolean {
+    const cidr = flowsOf(box).dest_cidr;
+    return fold.sites().all.some((site) => mappingsOf(site).some(({ seen }) => isWithin(cidr, seen)));
+  }
+
   function* begin(before: Routing, after: Routing, change: readonly AnyEvent[], from: string): Work {
     const found: Parameters<Observer>[0][] = [];
     const gained: Region[] = [];
@@ -319,7 +326,8 @@ export function* exposuresOf(
       const { is_derived, dest_cidr } = one.rules[0]?.route ?? {};
       const wasToInternet = is_derived === true && dest_cidr?.endsWith('/0') === true;
       if (one.kind === 'unencrypted' && !isOwn(one.region) && !wasToInternet) found.push(one);
-      if (one.kind === 'carried' && namedAtOf(one.region) === from) gained.push(one.region);
+      if (one.kind === 'carried' && namedAtOf(one.region) === from && !isSeenPrefix(one.region))
+        gained.push(one.region);
     });
     const lost: typeof found = [];
     for (const one of found) {

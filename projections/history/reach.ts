@@ -3,12 +3,14 @@
 import type { Work } from '../../src/scheduling/slices.ts';
 import { groupNameOf } from '../../src/vocabulary/access.ts';
 import type { Cidr } from '../../src/vocabulary/brand.ts';
+import { networkIndex } from '../../src/vocabulary/net/network-index.ts';
 import { destinationOf, isNarrowed, isWithin, overlaps } from '../../src/vocabulary/net/route-choice.ts';
 import { INTERNET } from '../../src/vocabulary/sites.ts';
 import { endsIn } from '../access/ends.ts';
 import { accessPolicy } from '../access/policy.ts';
 import { matchesTraffic } from '../desired/precedence.ts';
 import { isCarried } from '../desired/relevant.ts';
+import { hiddenNetworks, unaddressed } from '../sites/mappings.ts';
 import { matchesOf } from '../sites/matches.ts';
 import { hasDeparted } from '../sites/view.ts';
 import { compareTexts } from '../verdict/spans.ts';
@@ -62,22 +64,33 @@ export function* matrixOf(views: Views): Work<Matrix> {
     ...endsIn(views.sites()).networksOf(ends.filter((end) => end.includes('/') || groupNameOf(end))),
     ...own.flatMap(({ dest_cidr }) => dest_cidr ?? []),
   ];
+  const hidden = networkIndex(sites.flatMap(hiddenNetworks));
+  const keeping = sites.filter(({ networks }) => networks.some(hidden.overlaps));
+  /** By site: the networks of other sites whose clients it drops, because it has the same subnet. */
+  const dropped = new Map<string, readonly Cidr[]>(
+    sites.map((site) => [site.id, keeping.flatMap((other) => unaddressed(site, other))]),
+  );
   const isAlike = ({ id, networks }: (typeof places)[number]): boolean =>
     places.length > MAX_SINGLE &&
     id.startsWith('site_') &&
     entering.has(id) &&
     networks.length > 0 &&
     !named.has(id) &&
+    !networks.some(hidden.overlaps) &&
     !networks.some((one) => cidrs.some((cidr) => overlaps(cidr, one)));
   const usesHub = (id: string) => entering.get(id)?.some(({ connects }) => connects?.to_internet) === true;
-  const groups = [...Map.groupBy(places, (one) => (isAlike(one) ? usesHub(one.id) : one.id)).values()];
+  const groups = [
+    ...Map.groupBy(places, (one) =>
+      isAlike(one) ? `${usesHub(one.id)} ${dropped.get(one.id)}` : one.id,
+    ).values(),
+  ];
 
   const policy = accessPolicy(views);
   const owners = new Map(sites.flatMap(({ id, networks }) => networks.map((cidr) => [cidr as string, id])));
   const has_internet = places.some(({ id }) => usesHub(id));
   const cells: Matrix['cells'] = [];
   for (const group of groups) {
-    const source = group[0]?.id;
+    const { id: source, networks: clients = [] } = group[0] ?? {};
     const targets = groups.map((one) => one.find(({ id }) => id !== source));
     const wanted = new Set([INTERNET, ...targets.map((one) => one?.id)]);
     /** By destination: the networks that any traffic reaches, each with whether all of it does. */
@@ -106,7 +119,9 @@ export function* matrixOf(views: Views): Work<Matrix> {
         networks.length > 0
           ? networks.every((one) => whole.some((cidr) => isWithin(one, cidr)))
           : whole.length === all.length;
-      return all.length === 0 ? 'none' : isAll ? 'all' : 'part';
+      const lost = dropped.get(id)?.filter((cidr) => clients.some((one) => overlaps(one, cidr))) ?? [];
+      const isCut = lost.length > 0 && clients.every((one) => lost.some((cidr) => isWithin(one, cidr)));
+      return all.length === 0 || isCut ? 'none' : isAll && lost.length === 0 ? 'all' : 'part';
     }
     cells.push([
       ...targets.map((one) => (one ? cellOf(one) : null)),

@@ -1,9 +1,11 @@
 import t from 'tap';
 import { accessPolicy } from '../../../projections/access/policy.ts';
 import { deriveServices } from '../../../projections/desired/derive.ts';
+import { matrixOf } from '../../../projections/history/reach.ts';
 import { freePrefix } from '../../../projections/sites/free-prefix.ts';
 import { spelledNetworks } from '../../../projections/sites/mappings.ts';
 import { siteFactsAt } from '../../../src/api/site-facts.ts';
+import { atOnce } from '../../../src/scheduling/slices.ts';
 import { createOffices } from './offices.ts';
 
 const [LAN, HQ] = ['192.168.1.0/24', '10.0.0.0/24'];
@@ -116,6 +118,26 @@ t.test('a new mapping takes no host out of its group or its rule', async (t) => 
   t.strictSame(host.site('shop1').groups, ['tills=10.201.1.16/28']);
 });
 
+t.test('nor does another prefix, the end of a mapping, or a narrower network', async (t) => {
+  const host = shops(t);
+  const groupsWith = (...networks: string[]) => {
+    host.update('shop2', { networks });
+    return host.site('shop2').groups?.join();
+  };
+  host.update('shop1', { networks: ['10.1.0.0/24'] });
+  host.update('shop2', { groups: ['tills=10.201.2.16/28'] });
+  t.equal(groupsWith(`${LAN}=10.201.3.0/24`, `192.168.2.0/24=${SEEN}`), 'tills=10.201.3.16/28');
+  t.equal(groupsWith(`${LAN}=${SEEN}`, '192.168.2.0/24=10.201.3.0/24'), 'tills=10.201.2.16/28');
+  t.equal(groupsWith(`192.168.7.0/24=${SEEN}`), 'tills=10.201.2.16/28');
+  t.equal(groupsWith('192.168.7.0/24'), 'tills=192.168.7.16/28');
+  t.equal(groupsWith('192.168.7.16/29'), 'tills=192.168.7.16/29');
+  t.notOk(groupsWith(`${LAN}=${SEEN}`));
+
+  host.change([block(['10.201.0.0/16']), block(['hq'], ['10.201.2.9'])]);
+  t.throws(() => groupsWith(`${LAN}=10.201.3.0/24`), /rule 2 would no longer match 10.201.2.9.* 10.201.3.9 /);
+  t.throws(() => groupsWith(LAN), /rule 1 would no longer match 10.201.0.0\/16.* 192.168.1.0\/24 /);
+});
+
 t.test('the hub never advises a site to add its own real network', async (t) => {
   const { views, hq, service, update } = shops(t);
   update('shop1', { networks: ['10.1.0.0/24'] });
@@ -143,3 +165,24 @@ t.test('the proposed prefix is private and unused', async (t) => {
   ] as const)
     t.equal(freePrefix(real, used), free, `${real} beside ${used}`);
 });
+
+t.test(
+  "the audit's matrix has no traffic between a mapped site and one that has kept the subnet",
+  async (t) => {
+    const host = shops(t);
+    function cell(from: string, to: string) {
+      const { groups, cells } = atOnce(matrixOf(host.views));
+      const at = (name: string) => groups.findIndex((names) => names.includes(name));
+      return cells[at(from)][at(to)];
+    }
+    for (let number = 3; number < 16; number += 1) host.branch(`shop${number}`, `10.${number}.0.0/24`);
+    t.same(
+      [cell('shop1', 'shop2'), cell('shop2', 'shop1'), cell('shop1', 'shop3'), cell('shop3', 'shop2')],
+      ['none', 'none', 'all', 'all'],
+    );
+    host.update('shop1', { add_networks: ['10.1.0.0/24'] });
+    t.equal(cell('shop1', 'shop2'), 'part');
+    host.update('shop1', { add_networks: [`${LAN}=10.201.1.0/24`] });
+    t.equal(cell('shop1', 'shop2'), 'all');
+  },
+);

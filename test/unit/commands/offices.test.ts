@@ -533,6 +533,19 @@ t.test('the history says when a former network was blocked, and when it was bypa
   );
 });
 
+t.test('another seen prefix corrects no typo, because no client has sent to it', async (t) => {
+  const { log, clock, branch, update, service } = createOffices(t);
+  branch('paris', `${PARIS}=10.201.1.0/24`);
+  clock.advance(60_000);
+  update('paris', { networks: [`${PARIS}=10.201.2.0/24`] });
+  const entering = new Set([service('first-paris').id]);
+  const types = ['peer.registered', 'peer.admitted', 'service.created'];
+  t.match(atOnce(exposuresOf(log, { entering, wanted: entering, omits: 'typos' }, types)), {
+    length: 1,
+    0: { detail: '10.201.1.0/24', until: null },
+  });
+});
+
 t.test('a mistyped network is no leak for an audit, whether it is blocked or released', async (t) => {
   const { hq, log, clock, branch, update, execute, given, service } = createOffices(t);
   branch('paris', PARIS);
