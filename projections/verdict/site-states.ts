@@ -91,7 +91,8 @@ function ofHubLink({ id }: Site, { ownLink, atHub, nameOf }: SiteIndex): Health 
 }
 
 /** The fault of a link with a hub belongs to the branch, unless most sites have it. A link with a lost site says nothing about this one. */
-function ofLinks({ id }: Site, { hubs, leftHub, from, to, isLost, nameOf }: SiteIndex): Health | undefined {
+function ofLinks({ id }: Site, index: SiteIndex): Health | undefined {
+  const { hubs, leftHub, from, to, isLost, nameOf, incidentsAt } = index;
   const [hub] = hubs;
   if (id === hub && leftHub.length > 0)
     return health('degraded', `no link to ${listText(leftHub.map(nameOf), 2)}`);
@@ -101,6 +102,8 @@ function ofLinks({ id }: Site, { hubs, leftHub, from, to, isLost, nameOf }: Site
   const rank = (site: string): number => (hubs.includes(site) ? hubs.indexOf(site) : hubs.length);
   // Linked branches without a direct path lack nothing, because the hub carries their traffic.
   const isOfBranches = ({ from_id, to_id }: SiteLink): boolean => to_id !== hub && !hubs.includes(from_id);
+  const dropsTraffic = (site: string): boolean =>
+    incidentsAt(site).some(({ cause, severity }) => severity === 'critical' && problemOf(cause).site);
   const [worst] = [...from(id), ...to(id)]
     .map((link) => ({ link, far: link.from_id === id ? link.to_id : link.from_id, fault: ownFault(link) }))
     .filter(
@@ -108,6 +111,7 @@ function ofLinks({ id }: Site, { hubs, leftHub, from, to, isLost, nameOf }: Site
         (fault || (isOnFallback(link) && !isOfBranches(link))) && rank(far) <= rank(id) && !isLost(far),
     )
     .filter(({ far }) => far !== hub || !isExcused)
+    .filter(({ far, fault }) => fault?.cause !== 'dropped' || !dropsTraffic(far))
     .sort((a, b) => rank(a.far) - rank(b.far) || Number(!a.fault) - Number(!b.fault));
   if (worst === undefined) return undefined;
   const { far, fault } = worst;

@@ -80,7 +80,8 @@ export async function watchSites(t: Test, program: readonly string[] = arcticCom
     const site = { name, networks: networksOf(name), gateway_ids: [memberOf(name).identity.peer_id] };
     ids.set(name, (await call('POST', '/v1/sites', site)).id);
   }
-  await call('POST', '/v1/sites/connect', {});
+  // The probes witness a site's availability, which ignores direct paths. 1.11 has none.
+  await call('POST', '/v1/sites/connect', process.env['AUDIT_RELEASE'] ? {} : { direct_paths: 'off' });
   await applied(members);
 
   const python = (host: string, script: string, ...given: string[]) =>

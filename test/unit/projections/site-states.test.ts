@@ -9,6 +9,10 @@ const LINKS = {
   up: { faults: [], exits: { tcp: 'hq', tunnel: 'hq' } },
   onStandby: { faults: [], exits: { tcp: 'dr', tunnel: 'dr' } },
   noTunnel: { faults: [fault('tunnel_blocked', 'non_tcp')], exits: { tcp: 'hq', tunnel: null } },
+  dropped: {
+    faults: [{ ...fault('dropped', 'all'), traffic: 'failed' }],
+    exits: { tcp: 'hq', tunnel: 'hq' },
+  },
   down: { faults: [fault('exit_down', 'all')], exits: null },
 };
 
@@ -77,4 +81,10 @@ t.test('the loss of one LAN degrades a site, and that of all takes it down', asy
     'this gateway cannot deliver to site paris: lan0 is down; lan1 is down.',
     'paris down: LAN unreachable',
   ]);
+});
+
+t.test('a hub without its LAN degrades no branch', async (t) => {
+  const incident = { cause: 'site-lan-unreachable', severity: 'critical', site_ids: ['hq'], from: null };
+  t.strictSame(flagged({ dr: 'up', paris: 'dropped' }), ['paris degraded: dropped']);
+  t.strictSame(flagged({ dr: 'up', paris: 'dropped' }, [incident]), ['hq down: LAN unreachable']);
 });
