@@ -196,7 +196,9 @@ function otherNotation(text: string): string | undefined {
   const [, first = ''] = /^([^\s-]+) ?- ?[\da-f.:]+$/i.exec(text) ?? [];
   if (isAddress(first)) return `${text} is a range; write it as one or more networks, such as 10.1.0.8/29`;
   const [, host = ''] = /^\[(.+)\]:\d+$/.exec(text) ?? /^([\d.]+):\d+$/.exec(text) ?? [];
-  return isAddress(host) ? `${text} has a port; give only the address ${host} here` : undefined;
+  return isAddress(host)
+    ? `${text} has a port; give only the address ${host} here, and any ports separately`
+    : undefined;
 }
 
 /** Four decimal parts without leading zeros; no zone; no IPv4 inside IPv6 that would hide its family. */
