@@ -100,8 +100,12 @@ export const BUNDLE_RULES: Rules = {
       return [
         ...life.past.periods
           .filter(
-            ({ from, site, service, traffic }) =>
-              !has(`"${cellOf(from)}`, `"${site}"`, `service ${service}: `, `"traffic.${traffic}"`),
+            ({ from, until, site, service, traffic, cause }) =>
+              !has(
+                // Another member's copy of the record may reach further than the backup.
+                cause === 'log_restored' ? `until ${cellOf(until)}` : `"${cellOf(from)}`,
+                ...[`"${site}"`, `service ${service}: `, `"traffic.${traffic}"`],
+              ),
           )
           .map((one) => `${life.when(one)}: the merged report lacks ${one.cause} of ${one.service}`),
         ...life.plan.sites

@@ -46,7 +46,7 @@ t.test('a modem and a VPN are no LANs of the head office', LIMIT, async (t) => {
   t.strictSame((await json('setup --unattended --connect-sites')).did, [], 'a second run changes nothing');
 });
 
-t.test('of two branches with one subnet, the slower one resumes with a one-way service', LIMIT, async (t) => {
+t.test('of two branches with one subnet, the slower one resumes with a mapped network', LIMIT, async (t) => {
   await renumber('rome', '10.91.3');
   const slower = type('rome', await invite());
   t.teardown(() => slower.end());
@@ -71,10 +71,10 @@ t.test('of two branches with one subnet, the slower one resumes with a one-way s
   t.comment(slower.screen());
   const again = type('rome', 'arctic setup --placement gateway --no-line-test --no-wait-for-client');
   t.teardown(() => again.end());
-  await again.accept(/\? How do you want to connect/, /^one way/);
+  await again.accept(/\? How do you want to connect/, /seen by other sites as 10.201.1.0/);
   await again.accept(SUMMARY, /^Go ahead/);
   t.equal(await again.leaves(120_000), 0, again.screen());
-  t.strictSame(await seenAtHq('rome-lan'), as('10.92.0.1'));
+  t.strictSame(await seenAtHq('rome-lan'), as('10.201.1.2'));
   t.strictSame(await seenAtHq('server'), as('10.91.3.2'));
 });
 

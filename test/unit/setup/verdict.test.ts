@@ -111,3 +111,10 @@ t.test('a new hub behind a closed firewall fails once, and names the flag', asyn
     });
   t.match(said({ site, service: undefined, findings: [critical] }).text, /^Failed: sydney is a member/);
 });
+
+t.test('a mapped branch learns which site has kept its subnet', async (t) => {
+  const site = { name: 'shop', hub: 'hq', networks: [], reached: [], leftOut: [], sharedAddress: null };
+  const text = (sameSubnet: string[]) => said({ site: { ...site, sameSubnet }, findings: [] }).text;
+  t.match(text(['paris']), /cannot reach the same subnet at paris\./);
+  t.notMatch(text([]), 'same subnet');
+});
