@@ -16,6 +16,7 @@ import { evaluate } from '../../health/evaluate.ts';
 import { inSlices, type Work } from '../../scheduling/slices.ts';
 import type { PeerId } from '../../vocabulary/brand.ts';
 import { remedyText } from '../../vocabulary/remedy.ts';
+import { isOlder } from '../../vocabulary/version.ts';
 import { factsOf } from '../conditions.ts';
 import type { ApiContext } from '../context.ts';
 import { peerStatus } from '../resources.ts';
@@ -45,7 +46,8 @@ function whyUnreported(
 ): string {
   if (held) return 'its report cannot be read';
   if (state === 'unreachable') return `not reachable${reason === null ? '' : `: ${reason}`}`;
-  if (agent_version?.startsWith('1.')) return `it runs ${agent_version}, which sends no report`;
+  if (agent_version && isOlder(agent_version, '2.0.0'))
+    return `it runs ${agent_version}, which sends no report`;
   if (reached_by === 'member') return 'only other members reach it';
   return state === 'pending' ? (reason ?? 'no contact yet') : 'its report has not arrived';
 }

@@ -116,8 +116,6 @@ export function createHostReports(deps: HostReportsDeps): HostReports {
     // A failed fetch is repeated after the next heartbeat.
     if (sender === link && status !== undefined)
       return last?.report?.version === status || last?.after === link.remote;
-    // An agent of 1.11 names no report, and refuses the request.
-    if (views.peers.get(link.peer)?.agent_version?.startsWith('1.')) return true;
     // Only the member's own log shows that nothing has happened there.
     const lifetime = sender === link ? maxAgeMs : Math.min(maxAgeMs, PASSED_REPORT_LIFETIME);
     return last !== undefined && last.after?.head === head && clock.monotonic() - last.at < lifetime;

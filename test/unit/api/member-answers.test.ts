@@ -215,3 +215,13 @@ t.test('the answers of a limited member', async (t) => {
     t.same(spoiled, []);
   });
 });
+
+t.test('a member of 1.11 is not expected to report', async (t) => {
+  const hq = await withBranch(t, 'http://127.0.0.1:1');
+  hq.log.append([{ type: 'peer.updated', entity: hq.branch, data: { version: 'v1.11.0' } }], {
+    actor: { kind: 'system', id: null, address: null },
+    correlationId: 'test',
+  });
+  const { body } = await hq.send('GET', '/v1/status', { token: hq.token });
+  t.match(JSON.stringify(body), 'it runs v1.11.0, which sends no report');
+});
