@@ -140,7 +140,7 @@ for (const seed of seeds('1'))
 
 await t.test("a hub whose route to a branch leads back to the other hub blocks that branch's traffic", (t) =>
   withSimulatedCluster(LAYOUT_PLAN, 1, async (cluster) => {
-    await run(cluster, 'hq', 'services', 'delete', 'dr-paris', '--yes');
+    await run(cluster, 'hq', ...'routes add --service dr-hq --dest-site paris --priority 9 --yes'.split(' '));
     await cluster.sleep(2_000);
     await cluster.acts.part('hq', 'paris');
     await cluster.sleep(LEAVES_MS);
