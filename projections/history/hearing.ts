@@ -42,9 +42,13 @@ function linksOf({ members, services, sites = [] }: Roster, accounts: readonly A
     link.life.push(overlapOf(time, a, b));
     return link;
   }
-  for (const { plans, until } of services)
+  // No agent records the silence of a direct path, so it cannot show that a branch was heard.
+  const branches = new Set(sites.flatMap(({ is_branch, gateway_ids }) => (is_branch ? gateway_ids : [])));
+  for (const { plans, until, is_site_service } of services)
     for (const [at, { entry, exits, from }] of plans.entries())
-      for (const exit of exits) extend(entry, exit, stretchOf({ from, until: plans[at + 1]?.from ?? until }));
+      for (const exit of exits)
+        if (!(is_site_service && branches.has(entry) && branches.has(exit)))
+          extend(entry, exit, stretchOf({ from, until: plans[at + 1]?.from ?? until }));
   const connectedAt = new Map(
     [...links].map(([id, own]) => [
       id,

@@ -14,6 +14,8 @@ const JOINS = ['peer.registered', 'peer.admitted'];
 const ENDS = ['peer.left', 'peer.removed', 'service.deleted'];
 const SETTINGS = ['peer.updated', 'service.created', 'service.updated', 'service.fallbacks_set'];
 
+const HUBS = ['site.layout_set', 'site.standby_hub_set'];
+
 interface Life {
   from: string;
   until: string | null;
@@ -53,15 +55,22 @@ export function* rosterIn(
 ): Work<Roster> {
   const events: AnyEvent[] = [];
   for (const page of servicePages(log, {
-    types: [...JOINS, ...ENDS, ...SETTINGS, 'peer.gateway_activated'],
+    types: [...JOINS, ...ENDS, ...SETTINGS, ...HUBS, 'peer.gateway_activated'],
   })) {
     events.push(...page);
     yield;
   }
   const lives = new Map<string, Life>();
   const holders = new Map<string, { readonly id: string; readonly from: string; until: string | null }[]>();
+  /** By type of event: the site that it named at the start of the range, and the later ones. */
+  const hubs = new Map<string, readonly (string | null)[]>();
   for (const event of yield* sorting(events, compareStamps)) {
     const time = isoTime(timeOf(event.hlc));
+    if (event.type === 'site.layout_set' || event.type === 'site.standby_hub_set') {
+      const site = 'hub_id' in event.data ? event.data.hub_id : event.data.standby_hub_id;
+      hubs.set(event.type, [...((time > since && hubs.get(event.type)) || []), site]);
+      continue;
+    }
     if (event.type === 'peer.gateway_activated') {
       const earlier = holders.get(event.data.site_id) ?? [];
       const last = earlier.at(-1);
@@ -85,6 +94,7 @@ export function* rosterIn(
     for (const { entity } of page) links.add(entity);
   const sites = all.map(({ id, name }) => ({
     ...{ id, name, is_hub: id === layout?.hub_id },
+    ...(!hubs.values().some((all) => all.includes(id)) && ({ is_branch: true } as const)),
     gateway_ids: gateways.get(id)?.map((one) => one.id) ?? [],
     holders: holders.get(id)?.filter((one) => (one.until ?? since) >= since) ?? [],
   }));

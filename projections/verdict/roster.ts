@@ -22,6 +22,8 @@ export interface RosterSite {
   readonly id: string;
   readonly name: string;
   readonly is_hub: boolean;
+  /** It has been neither the hub nor the standby hub since the start of the range. */
+  readonly is_branch?: true;
   /** Former ones too. */
   readonly gateway_ids: readonly string[];
   /** The gateways that have held its shared address, oldest first. */

@@ -34,6 +34,11 @@ const Site = Type.Object(
   {
     ...named,
     is_hub: Type.Boolean(),
+    is_branch: Type.Optional(
+      Type.Literal(true, {
+        description: 'It has been neither the hub nor the standby hub since the start of the range.',
+      }),
+    ),
     gateway_ids: Type.Array(PeerIdField, { description: 'Former gateways too.' }),
     holders: Type.Array(Type.Object({ id: PeerIdField, ...span }, strict), {
       description: 'The gateways that have held its shared address, oldest first.',

@@ -142,3 +142,14 @@ t.test('a short outage is not rounded away', async (t) => {
     ['99.999', '100.000', '29.000'],
   );
 });
+
+t.test('a link between two branches is no witness, because nobody records its silence', async (t) => {
+  const records = { hq: { conditions: [silence('a', 100, 160)] } };
+  const roster = {
+    ...ROSTER,
+    services: ROSTER.services.map((one) => ({ ...one, is_site_service: true })),
+    sites: ['hq', 'a', 'b'].map((id) => ({ gateway_ids: [id], is_hub: id === 'hq', is_branch: id !== 'hq' })),
+  };
+  t.strictSame(figures(records, ['a'], [], roster), { down: 60 });
+  t.strictSame(figures(records, ['a']), {}, "an operator's service between them is one");
+});
