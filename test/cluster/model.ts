@@ -272,9 +272,11 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
     const lapse = any(absent(entry), noExit(service, plane));
     const overExits = (of: (exit: Site) => Spans) =>
       union(...exits.map((exit) => common(uses(service, exit).may, of(exit))));
+    // reject.md: the destination of a route with `reject` stays protected without that route.
+    const deleted = had(`unrouted ${name}`).may;
     const direct = union(
-      unrouted.may,
-      without(union(lapse.may, tampered(entry)), rejects(service).must),
+      had(`overlapped ${name}`).may,
+      without(union(lapse.may, tampered(entry), deleted), rejects(service).must),
       had(`rebuilt ${entry}`).may,
       // A wiped exit has no guard, and forwards the last replies of its servers.
       plane === 'udp' ? union(...exits.map((exit) => wiping(exit))) : [],
@@ -289,6 +291,7 @@ export function modelOf(plan: Plan, effects: readonly Effect[]) {
       direct,
       blocked: union(
         without(common(lapse.may, rejects(service).may), unrouted.must),
+        common(deleted, rejects(service).may),
         without(
           overExits((exit) =>
             union(broken(entry, exit), switching(entry), switching(exit), offStandby(service, exit).may),

@@ -88,13 +88,12 @@ async function previewDeletion(world: World, name: string): Promise<void> {
   const { effect } = await retried(world, `${entry} makes a dry run for ${name}`, () =>
     call<DryRun>(world, entry, 'DELETE', path),
   );
+  const kind = rejects(world, name) ? 'refused' : 'unencrypted';
   const isNamed = effect.changes.some(
     (one) =>
-      one.kind === 'unencrypted' &&
-      one.dest_cidr === routes[0]?.dest_cidr &&
-      one.entry.id === world.peers[entry],
+      one.kind === kind && one.dest_cidr === routes[0]?.dest_cidr && one.entry.id === world.peers[entry],
   );
-  if (!isNamed) world.complain(`a dry run for ${name} misses the unencrypted traffic`);
+  if (!isNamed) world.complain(`a dry run for ${name} misses the ${kind} traffic`);
   if (!isDeepStrictEqual((await stored(world, name)).routes, routes))
     world.complain(`a dry run has changed ${name}`);
 }

@@ -35,12 +35,14 @@ function timesOf({ model }: Case, service: Service, site: Site, { traffic, proto
   if (site !== service.entry || !fitsProtocols) return [];
   const may = model.causes(service)[cause]?.may ?? [];
   if (UNKNOWN.includes(cause)) return traffic === 'unknown' ? may : [];
-  // sites.md: a network that has left a site is blocked, and other traffic without a route is not.
-  if (cause === 'no_route' && traffic === 'refused') return model.sites.shrunk(service).may;
-  if (cause === 'no_route' && traffic === 'direct')
-    return model.had(`unrouted ${service.name}`, `rebuilt ${service.entry}`).may;
-  if (cause === 'no_route' || cause === 'local_network') return traffic === 'direct' ? may : [];
   const rejects = model.rejects(service);
+  // reject.md: a network that has left a site or a route with `reject` is blocked, and other traffic without a route is not.
+  const deleted = model.had(`unrouted ${service.name}`).may;
+  if (cause === 'no_route' && traffic === 'refused')
+    return union(model.sites.shrunk(service).may, common(deleted, rejects.may));
+  if (cause === 'no_route' && traffic === 'direct')
+    return union(without(deleted, rejects.must), model.had(`rebuilt ${service.entry}`).may);
+  if (cause === 'no_route' || cause === 'local_network') return traffic === 'direct' ? may : [];
   return common(may, { direct: outside(rejects.must), refused: rejects.may }[traffic] ?? []);
 }
 

@@ -101,6 +101,12 @@ export const onDirectPath = ({ faults }: Verdict, far: string): Verdict =>
     exits: { tcp: far, tunnel: far, fallback: null },
   });
 
+const PROTECTED: FlowFate = {
+  outcome: 'denied',
+  text: 'rejected: the network had lost its route, and was protected',
+  needs: [],
+};
+
 type FlowThen = Flow & { readonly at: PastMoment };
 
 /** As this host's own log has it. */
@@ -110,10 +116,21 @@ async function recordedAt({ log, history, directory, now }: PastContext, { at, .
   const work = <T>(steps: Work<T>) => inSlices(steps, history.signal);
   const networks = networksAt(log, at) ?? present.facts.networks;
   const asked = { ...present, facts: { ...present.facts, networks } };
-  const { judged, past, late } = await routingAt(source, at, (state) =>
-    work(judge(log.origin, asked, state)),
-  );
-  const { found, fate, ends, between, isHere } = judged;
+  const judgedAt = (moment: PastMoment) =>
+    routingAt(source, moment, (state) => work(judge(log.origin, asked, state)));
+  const { judged, past, late } = await judgedAt(at);
+  const { found, ends, between, isHere } = judged;
+  /** The guard remembers the destination of a deleted route, which the configuration of that time no longer names. */
+  async function wasProtected(): Promise<boolean> {
+    const counts = ({ cause, traffic: fate }: Period) => cause === 'no_route' && fate === 'refused';
+    const question = { exposed: traffic.destination, counts, ...instant(at) };
+    const [period] = (await work(periodsOf(log, question))).periods;
+    if (period === undefined) return false;
+    const before = Date.parse(period.from) - 1;
+    return (await judgedAt({ first: before, last: before })).judged.found.winner !== undefined;
+  }
+  const isUnrouted = isHere && judged.fate.outcome === 'unrouted' && found.local === undefined;
+  const fate = isUnrouted && (await wasProtected()) ? PROTECTED : judged.fate;
   const flow = { ...ends, ...outcomeOf(fate) };
   const isFuture = 'first' in at && at.first > now + MAX_SKEW_MS;
   const given = verdictOf(fate, isHere);
