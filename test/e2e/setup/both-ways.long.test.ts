@@ -32,7 +32,7 @@ t.test('one run on a limited branch connects both sites, with their own addresse
     screen,
     /Servers see each client's own address\.\nWhile hq is unreachable, this traffic is rejected/,
   );
-  t.match(second.raw(), 'arctic services reverse shop-hq');
+  t.match(second.raw(), /routed the other direction, to .* into service hq-shop/);
   t.match(screen, 'Service hq-shop carries');
   t.notMatch(screen, 'NOT encrypted. To carry it');
   t.equal(await second.leaves(), 0);

@@ -164,7 +164,7 @@ for (const [name, script, address] of [
       t.match(await person.sees(SUMMARY), `Address    ${address}`);
       await person.accept(SUMMARY, /^Go ahead/);
       await person.leaves();
-      const [shown = ''] = / {2}arctic setup --join.*/s.exec(person.screen()) ?? [];
+      const [shown = ''] = / {2}arctic setup --join.*?(?=\n\n|$)/s.exec(person.screen()) ?? [];
       const { stdout } = await lab.exec('entry', ['sh', '-ec', `arctic() { echo "$# $3"; }\n${shown}`]);
       const { secret } = parseJoin(shown) ?? {};
       t.equal(stdout, `3 ${secret}@${address}\n`);

@@ -48,7 +48,8 @@ const said = await withSimulatedCluster(star(2), 2, async (cluster, world) => {
     await sleep(27_000);
   }
   await bundle('first');
-  t.match(await verify('first', pathOf('absent')), { code: 2, stderr: /no\ssuch\sfile/ });
+  // An assertion here would let tap end the file.
+  const absent = await verify('first', pathOf('absent'));
   await sleep(30_000);
   await bundle('second', `--since ${iso(cluster.now() - 10_000)}`);
 
@@ -64,6 +65,7 @@ const said = await withSimulatedCluster(star(2), 2, async (cluster, world) => {
   await sleep(40_000);
   await bundle('redated');
   return {
+    absent,
     second: await verdict('second', 'first'),
     text: await verify('second', pathOf('first')),
     reversed: await verdict('first', 'second'),
@@ -87,6 +89,7 @@ t.test('a bundle continues an earlier one, also with a control character in a na
 
 t.test('it continues neither a later bundle nor that of another cluster', async (t) => {
   t.match(said.reversed, { sound: false, bundle_faults: [/second\.tar\.gz was sealed later/] });
+  t.match(said.absent, { code: 2, stderr: /no\ssuch\sfile/ });
   t.match(said.foreign, { code: 1, stdout: /audit\.tar\.gz is of another cluster/ });
 });
 
