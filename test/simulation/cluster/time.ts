@@ -7,7 +7,8 @@ import fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import timers from 'node:timers/promises';
-import { Gzip } from 'node:zlib';
+import { callbackify } from 'node:util';
+import zlib, { Gzip } from 'node:zlib';
 import undiciTimers from 'undici/lib/util/timers.js';
 import type { VirtualTime } from '../virtual-clock.ts';
 
@@ -79,6 +80,9 @@ export async function inVirtualTime<T>(time: VirtualTime, job: () => Promise<T>)
       },
     ],
     [zlibStream, '_transform', counted],
+    // `counted` does not see the work of these two.
+    [zlib, 'gzip', callbackify(async (data) => zlib.gzipSync(data))],
+    [zlib, 'gunzip', callbackify(async (data, options) => zlib.gunzipSync(data, options))],
     // Nor does it list that of Web Crypto, which checks tokens.
     [subtle, 'verify', async (_, key, signature, data) => verify(null, data, KeyObject.from(key), signature)],
     // No power is cut here, and a disk needs longer for one sync than an agent for a minute of life.
