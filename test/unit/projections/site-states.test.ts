@@ -10,7 +10,9 @@ const LINKS = {
   onStandby: { faults: [], exits: { tcp: 'dr', tunnel: 'dr' } },
   noTunnel: { faults: [fault('tunnel_blocked', 'non_tcp')], exits: { tcp: 'hq', tunnel: null } },
   dropped: {
-    faults: [{ ...fault('dropped', 'all'), traffic: 'failed', counted: 'dropped' }],
+    faults: [
+      { ...fault('dropped', 'all'), traffic: 'failed', counted: { side: 'exit', outcome: 'dropped' } },
+    ],
     exits: { tcp: 'hq', tunnel: 'hq' },
   },
   down: { faults: [fault('exit_down', 'all')], exits: null },
