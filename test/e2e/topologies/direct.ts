@@ -131,6 +131,12 @@ export async function createBranches(
     setBetween: (link: LinkOptions | 'cut') => setBetween(lab, names, ['a', 'b'], link),
     /** The result counts the packets that either branch has sent to the other since now, also to its private address. */
     async countBetween(): Promise<() => Promise<number>> {
+      // The scene's branches begin as full members, and the kernel repeats the SYNs of their gossip.
+      for (const site of ['a', 'b'])
+        await within(`${site} has stopped dialing`, async () => {
+          const { stdout } = await lab.exec(site, ['ss', '-Htn', 'state', 'syn-sent']);
+          return stdout === '';
+        });
       const rules = [
         ['a', 'b'],
         ['b', 'a'],
