@@ -20,6 +20,8 @@ const ECHO_MS = 900;
 const LOSSY_ECHOES_MS = [0, 200, 400, 600, 800];
 /** A busy pair repeats its offers. They keep the path at an end that has no traffic on it, and renew the hub's figures. */
 const REFRESH_MS = 60_000;
+/** A gateway's new address ends the path, and also its contact with the hub. So the first meeting after a failure repeats its offer. */
+const REPEAT_MS = 6_000;
 /** After a failed meeting, doubling. */
 const RETRY_MS = 15_000;
 const MAX_RETRY_MS = 1_800_000;
@@ -108,8 +110,12 @@ export class Course {
     const isUsed = now - this.#usedAt < DEMAND_MS;
     const isWanted = isLinked || (ban === undefined && isUsed);
     if (this.phase === 'closed') return isWanted && now >= this.#retryAt;
+    if (this.phase === 'meeting')
+      return (
+        isWanted && this.#failure === 'failed' && this.#failures === 0 && now - this.#offeredAt >= REPEAT_MS
+      );
     const refreshMs = isUsed ? REFRESH_MS : MAX_RETRY_MS;
-    return isWanted && this.phase === 'open' && now - this.#offeredAt >= refreshMs;
+    return isWanted && now - this.#offeredAt >= refreshMs;
   }
 
   /** This end sends an offer or an answer. */
