@@ -52,10 +52,11 @@ const [loadtool, udptool] = [await compileTool('loadtool'), await compileTool('u
 const sum = (values: readonly number[]): number => values.reduce((all, one) => all + one, 0);
 
 async function startArctic(lab: Lab, branches: readonly string[]): Promise<number> {
-  const { found, join } = operatorOf(lab);
+  const { arctic, found, join } = operatorOf(lab);
   const env = { RELAY_THREADS: options.threads, TUNNEL_THREADS: options.threads };
   const hub = await lab.startAgent('hq', { env });
   await found(hub);
+  await arctic(hub, 'sites connect --direct-paths off');
   for (const branch of branches) await join(hub, await lab.startAgent(branch));
   return hub.process.pid;
 }

@@ -68,6 +68,7 @@ export async function measureSecondPaths(): Promise<void> {
     const hub = await lab.startAgent('hq');
     await timeRequests('a request, routed');
     await found(hub);
+    await arctic(hub, 'sites connect --direct-paths off');
     for (const name of ['a', 'b']) await join(hub, await lab.startAgent(name));
     await addStandby(hub, await lab.startAgent('dr'));
     await sleep(OUTAGE_MS);
