@@ -39,7 +39,7 @@ import { isReply, notAnError, sentByThisHost, toAnotherHost } from '../shared/pa
 import { type ClassHead, FAMILIES, ifRouted } from '../shared/select.ts';
 import { LABEL, timedSet } from '../state.ts';
 import { strikeOut } from './drop-probes.ts';
-import { expectHere, ifExpected } from './way-back.ts';
+import { expectHere, ifAskedByThisHost, ifExpected } from './way-back.ts';
 
 /** With its element, which starts the test for running calls. */
 export const TESTING: NftSet = {
@@ -96,6 +96,9 @@ export const openerChains = (classes: readonly ClassHead[], isExit: boolean): re
   {
     name: 'first_packet',
     rules: [
+      // A server on this host may have sent first after a reboot. To wait for its next question would lock its client out.
+      // The border still drops the datagram unless a route permits it.
+      ...(isExit ? ifAskedByThisHost(fromTunnel, back) : []),
       ...ifExpected(discard),
       ...forEachKey('it answers the far site', (key, family) => [
         ...key('packet'),

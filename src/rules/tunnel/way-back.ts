@@ -204,6 +204,20 @@ export const ifExpected = (then: NftExpression): readonly NftRule[] => [
   ]),
 ];
 
+/** For a datagram to this host. It answers one of the host's own programs, and not a flow that the host has masqueraded for a tunnel. */
+export const ifAskedByThisHost = (when: readonly NftExpression[], then: NftExpression): readonly NftRule[] =>
+  FORMS.filter(({ isUdp }) => isUdp).map(({ match, key, family, name }) => ({
+    comment: `asked by this host, ${name}`,
+    expressions: [
+      ...when,
+      ...match,
+      ...matchLocalDestination(),
+      ...peek([...key('packet'), lookupMap(`expected_${family}`)], VALUE + 1),
+      compare('==', hostWord(0)),
+      then,
+    ],
+  }));
+
 /** Notes this packet, or its answer, as an answer to this site. */
 export const expectHere = (of: 'packet' | 'answer', when: readonly NftExpression[]): readonly NftRule[] =>
   forEachKey('asked from this site', (key, family) => [
