@@ -109,7 +109,7 @@ async function assemble(
   const decisions = wireDecisions(core, peering, enforcement);
   const paths: ReturnType<typeof wirePaths> = wirePaths(core, peering, engines, enforcement.record);
   wireFallbacks(core, peering, engines, enforcement.record);
-  const silences = wireSilences(core, engines, enforcement.record);
+  const silences = wireSilences(core, peering, engines, enforcement.record);
   const pair: Pair = createPair({
     ...core,
     gossip: peering.gossip,

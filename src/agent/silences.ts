@@ -5,9 +5,11 @@ import { type Contact, createSilenceWatch } from '../paths/silences.ts';
 import type { PeerId } from '../vocabulary/brand.ts';
 import type { Core } from './core.ts';
 import type { Engines } from './engines.ts';
+import type { Peering } from './peering.ts';
 
 export function wireSilences(
   { clock, views, identity }: Core,
+  { gossip }: Peering,
   { engine, tunnel }: Engines,
   record: Core['record'],
 ) {
@@ -23,6 +25,16 @@ export function wireSilences(
       tcpFails: isFailing(links?.phase),
     };
   }
+  function isLost(peerId: string): boolean {
+    const { state, unrelated } = gossip.observed(peerId as PeerId);
+    return state === 'unreachable' && !unrelated;
+  }
   const [inRelay, inTunnel] = [engine.followChanges(), tunnel.followChanges()];
-  return createSilenceWatch({ clock, changedPeers: () => inRelay().union(inTunnel()), contactOf, record });
+  return createSilenceWatch({
+    clock,
+    changedPeers: () => inRelay().union(inTunnel()),
+    contactOf,
+    isLost,
+    record,
+  });
 }

@@ -71,21 +71,33 @@ export interface SilenceWatchDeps {
   readonly changedPeers: () => ReadonlySet<string>;
   /** Undefined for a peer with which this host has no service. */
   readonly contactOf: (peerId: string) => Contact | undefined;
+  /** Gossip watches the peer, and finds it unreachable. */
+  readonly isLost: (peerId: string) => boolean;
   /** Must not throw. */
   readonly record: (events: readonly AnyNewEvent[]) => void;
 }
 
-export function createSilenceWatch({ clock, changedPeers, contactOf, record }: SilenceWatchDeps): Recurring {
+export function createSilenceWatch({
+  clock,
+  changedPeers,
+  contactOf,
+  isLost,
+  record,
+}: SilenceWatchDeps): Recurring {
   const hearings = new Map<string, Hearing>();
-  /** The peers whose silence time alone may confirm. */
+  /** The peers whose silence may begin or end without news from the engines. */
   const suspects = new Set<string>();
   return recurring(clock, LOOK_MS, () => {
     const [due, now] = [changedPeers().union(suspects), clock.monotonic()];
     suspects.clear();
     const events = [...due].flatMap((peerId) => {
       const [before, contact] = [hearings.get(peerId), contactOf(peerId)];
+      if (contact === undefined && before?.isRecorded && isLost(peerId)) {
+        suspects.add(peerId);
+        return [];
+      }
       hearings.delete(peerId);
-      // A silence ends with the last service to its peer.
+      // Without a service, nothing else could end the silence.
       const gone = { peerId, heardAgoMs: 0, tunnel: 'unknown', tcpFails: false } as const;
       if (contact === undefined) return (before?.isRecorded && nextHearing(before, gone, now).event) || [];
       const { hearing, event } = nextHearing(before, contact, now);
